@@ -1,7 +1,7 @@
 //! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
 use crate::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
-use crate::invariants::{feed, is_log};
+use crate::invariants::{feed, is_log, polled_values};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
 use crate::verdict::Anomaly;
@@ -78,15 +78,11 @@ pub fn accesses<'a>(
     steps.chain(whole)
 }
 
-/// Returns what an operation read or took, and the messages that it polled from logs.
+/// Returns what an operation read or took, unless it is a poll.
 fn found(op: OpView<'_>) -> impl Iterator<Item = &Value> {
     let result = op.output().unwrap_or(&Value::Null);
     let reads = accesses(&op, result).filter(|it| it.0 == "r" || ASKS.contains(&it.0));
-    let steps = result.as_list().unwrap_or_default().iter().filter_map(Value::as_pair);
-    let logs = steps.filter(|it| it.0.as_str() == Some("poll")).filter_map(|it| it.1.as_map());
-    let messages = logs.flatten().filter_map(|it| it.1.as_list()).flatten();
-    let messages = messages.filter_map(Value::as_pair).map(|it| it.1);
-    reads.filter(|it| it.0 != "poll").map(|it| it.2).chain(messages)
+    reads.filter(|it| it.0 != "poll").map(|it| it.2)
 }
 
 /// Returns the words and numbers in the text of a value.
@@ -105,7 +101,7 @@ fn wrapped_values(history: &History) -> Option<String> {
     let stored: BTreeSet<_> = stores.map(|it| it.2).chain(swaps).filter(|v| !v.is_null()).collect();
     let may_list = !history.names().contains("cas") && !is_log(history);
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
-    for result in history.ops().flat_map(found) {
+    for result in history.ops().flat_map(found).chain(polled_values(history)) {
         let own = result.as_items().filter(|_| may_list).unwrap_or(std::slice::from_ref(result));
         let is_joined = has_appends && result.as_str().is_some();
         if is_joined || own.iter().chain([result]).any(|it| stored.contains(it)) {

@@ -43,6 +43,7 @@ pub use echo::check as echo;
 pub use g2::check as g2;
 pub use lock::check as mutual_exclusion;
 pub use log::check as log;
+pub(crate) use log::polled_values;
 pub use long_fork::check as long_fork;
 pub use monotonic::check as monotonic;
 pub use once::check as exactly_once;

@@ -86,6 +86,12 @@ pub fn check(history: &History) -> CheckerReport {
     findings.report(steps.sent.len() + steps.polled.len(), "nothing was sent or polled")
 }
 
+/// Returns the values of all messages that were polled.
+pub(crate) fn polled_values(history: &History) -> impl Iterator<Item = &Value> {
+    let all = super::is_log(history).then(|| Steps::of(history, &mut Findings::default()).messages);
+    all.into_iter().flatten().filter(|it| it.reader.is_some()).map(|it| it.value)
+}
+
 /// Describes a message: `5 of log k0`, with the offset if it is known.
 fn describe(steps: &Steps<'_>, message: u32) -> String {
     let message = &steps.messages[message as usize];
