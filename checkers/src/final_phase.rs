@@ -52,7 +52,7 @@ pub fn still_open<'a>(f: &str, error: Option<&'a Value>) -> Option<&'a Value> {
 /// final phase did not get all answers. What is missing may then still arrive, so a checker must
 /// not call it lost. Returns `None` for complete runs, and for histories of other tools.
 pub fn unfinished(history: &History) -> Option<String> {
-    let end = || history.nemesis().rev().find(|event| event.f().as_str() == RUN_ENDED);
+    let end = || nemesis_events(history, RUN_ENDED).last();
     disturbance(history).or_else(|| end()?.value().as_str().map(str::to_owned))
 }
 

@@ -9,7 +9,7 @@ mod contents;
 
 use super::{Event, EventType, History, OpIndex, OpView, Process, TAKES};
 use crate::FxSet;
-use crate::final_phase::MAIN_PHASE;
+use crate::final_phase::{MAIN_PHASE, nemesis_events};
 use crate::invariants::feed::is_feed;
 use crate::linearizable::{refusal, success};
 use crate::transactions::{
@@ -44,7 +44,7 @@ impl History {
 
     /// Returns whether the history shows the beginning of a run, when all objects are empty.
     pub fn is_run(&self) -> bool {
-        self.nemesis().any(|event| event.f().as_str() == MAIN_PHASE)
+        nemesis_events(self, MAIN_PHASE).next().is_some()
     }
 
     /// Returns this history after writes of the values that the first reads returned although

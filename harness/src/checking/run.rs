@@ -29,7 +29,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     if let Some(why) = final_phase::unfinished(case.history) {
         return Some(why);
     }
-    if !case.history.nemesis().any(|event| event.f().as_str() == recovery::FINAL_PHASE) {
+    if final_phase::nemesis_events(case.history, recovery::FINAL_PHASE).next().is_none() {
         return Some("the run was cut short: the final phase is missing".to_owned());
     }
     // Transactions that only read have the same name, so `stats` does not notice this.

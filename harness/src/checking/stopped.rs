@@ -6,6 +6,7 @@
 //! verdict.
 
 use quorate_checkers::checker::Checker;
+use quorate_checkers::final_phase::nemesis_events;
 use quorate_checkers::history::{EventView, History};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid};
@@ -22,7 +23,7 @@ pub fn value(what: &str, reason: &str) -> Value {
 
 /// Returns the event, if there is one.
 fn event(history: &History) -> Option<EventView<'_>> {
-    history.nemesis().rfind(|event| event.f().as_str() == EVENT)
+    nemesis_events(history, EVENT).last()
 }
 
 /// Reports a violation if the simulation stopped early. Other histories have no such event, and

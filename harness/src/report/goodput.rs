@@ -6,6 +6,7 @@ use super::parts::{fault_key, key};
 use super::rate::{levels, round_up};
 use crate::plan::nemesis::windows::{self, Window};
 use maud::{Markup, html};
+use quorate_checkers::final_phase::nemesis_events;
 use quorate_checkers::history::{EventView, History};
 use quorate_checkers::metastable::{self, WORK};
 use quorate_checkers::value::Value;
@@ -35,7 +36,7 @@ pub struct Curves {
 
 /// Returns the events that count the work of the nodes.
 pub(crate) fn work(history: &History) -> impl Iterator<Item = EventView<'_>> {
-    history.nemesis().filter(|event| event.f().as_str() == WORK)
+    nemesis_events(history, WORK)
 }
 
 /// Returns one of the counts of such an event.

@@ -9,13 +9,13 @@ use crate::text;
 use crate::world::cluster::{logs, node_folder};
 use crate::world::external::shell::RESTARTS;
 use quorate_checkers::history::{History, Process};
-use quorate_checkers::recovery;
+use quorate_checkers::{final_phase, recovery};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 /// Returns the remarks on a history and its run.
 pub fn of(history: &History, plan: Option<&Plan>) -> Vec<String> {
-    let at = |f: &str| history.nemesis().find(|event| event.f().as_str() == f);
+    let at = |f| final_phase::nemesis_events(history, f).next();
     let mut remarks = Vec::new();
     if let Some(event) = at(recovery::INTERRUPTED) {
         let first_op = history.events().iter().find(|it| it.process() != Process::Nemesis);

@@ -81,7 +81,7 @@ pub(in crate::checking) fn of_excerpt(
     if history.has_gaps() && history.ops().any(|op| changes_argument(&op)) {
         return Some(PAIRS.to_owned());
     }
-    let has = |f: &str| history.nemesis().any(|event| event.f().as_str() == f);
+    let has = |f| final_phase::nemesis_events(history, f).next().is_some();
     if has(FINAL_PHASE) && !has(RUN_ENDED) {
         return Some("The excerpt ends within the final phase. Check the whole history".to_owned());
     }
