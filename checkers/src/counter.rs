@@ -67,9 +67,8 @@ pub fn check(history: &History) -> CheckerReport {
         let possible = Possible::of(&group, initial);
         totals.inexact |= !possible.sums.are_exact();
         let name = group.key.map_or_else(|| "counter".to_owned(), key_text);
-        let bounds =
-            possible.sums.bounds().map(|sum| serde_json::Value::from(&Value::integer(sum)));
-        totals.bounds.insert(name, bounds.to_vec().into());
+        let bounds = Value::from(possible.sums.bounds().map(Value::integer));
+        totals.bounds.insert(name, serde_json::Value::from(&bounds));
         let phase = KeyPhase::of(&group, begin);
         let finals = reads.iter().map(|(op, _)| *op).enumerate();
         let finals = finals.filter(|(_, op)| Some(op.invoke.index) > phase.over);

@@ -36,6 +36,11 @@ pub fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Ite
     history.nemesis().filter(move |event| event.f().as_str() == f)
 }
 
+/// Returns the outcome of an action of the nemesis; `None` if the event only announces it.
+pub fn outcome_of(event: EventView<'_>) -> Option<&str> {
+    event.field("outcome")?.as_str()
+}
+
 /// Returns whether an event of the nemesis marks a phase of the run.
 pub(crate) fn is_phase(event: EventView<'_>) -> bool {
     [MAIN_PHASE, LOAD_CONTINUED, FINAL_PHASE, RUN_ENDED, INTERRUPTED].contains(&event.f().as_str())

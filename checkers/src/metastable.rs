@@ -15,7 +15,7 @@
 //! A finite history cannot prove that a system never recovers, only that it had not yet. Times
 //! must be nanoseconds. Takes linear time.
 
-use crate::final_phase;
+use crate::final_phase::{self, outcome_of};
 use crate::history::{EventType, EventView, History, OpView};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -378,10 +378,6 @@ fn statuses(
         names(at - 1).any(is_node) && !names(*at).any(|it| may_be_node(&it, known) || it == "all")
     };
     seconds.filter(is_status).collect()
-}
-
-fn outcome_of(event: EventView<'_>) -> Option<&str> {
-    event.field("outcome").and_then(Value::as_str)
 }
 
 /// Checks whether an action of the nemesis may not have taken effect.

@@ -113,7 +113,7 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
     findings.detail("ended", json!(counts.ended));
     findings.detail("compensated", counts.compensated);
     findings.figures.orders = (!facts.orders.is_empty()).then_some(counts);
-    findings.detail("isolation", isolation.report());
+    findings.detail("isolation", isolation.report(&facts));
     if options.isolated {
         violations.extend(isolation.violations());
     }

@@ -293,10 +293,6 @@ mod tests {
         check(&history(&lines.collect::<Vec<_>>()))
     }
 
-    fn checked(negative: bool, read: &str) -> CheckerReport {
-        check(&bank_with_read(negative, read))
-    }
-
     #[test]
     fn a_stale_read_may_precede_the_opening() {
         let history = bank_with_read(false, r#"{"0":null,"1":null}"#);
@@ -317,7 +313,7 @@ mod tests {
             (false, r#"{"0":4,"1":6,"2":0}"#, &["unexpected-key"]),
             (false, r#"{"1":10}"#, &["nil-balance"]),
         ] {
-            assert_eq!(kinds(&checked(negative, read)), expected, "{read}");
+            assert_eq!(kinds(&check(&bank_with_read(negative, read))), expected, "{read}");
         }
     }
 

@@ -17,13 +17,12 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 pub(super) struct Isolation {
     dirty_reads: Vec<Violation>,
-    reads: usize,
     dirty_refusals: Vec<String>,
     lost_updates: Vec<Violation>,
 }
 
 pub(super) fn count(facts: &OrderHistory<'_>) -> Isolation {
-    let mut found = Isolation { reads: facts.reads.len(), ..Isolation::default() };
+    let mut found = Isolation::default();
     // For each service and account, by number of entries: an order whose dirty changes were
     // visible.
     let mut traces: BTreeMap<(&str, &str), Vec<Option<&str>>> = BTreeMap::new();
@@ -111,7 +110,7 @@ impl Isolation {
         OrderCounts {
             ended,
             compensated: facts.orders.values().filter(|order| order.is_compensated()).count(),
-            reads: self.reads,
+            reads: facts.reads.len(),
             dirty_reads: self.dirty_reads.len(),
             dirty_refusals: self.dirty_refusals.len(),
             lost_updates: self.lost_updates.len(),
@@ -120,10 +119,10 @@ impl Isolation {
     }
 
     /// Returns the result as details of the report.
-    pub(super) fn report(&self) -> Json {
+    pub(super) fn report(&self, facts: &OrderHistory<'_>) -> Json {
         let example = |read: &Violation| json!({"op": read.ops[0].0, "what": read.explanation});
         json!({
-            "reads": self.reads,
+            "reads": facts.reads.len(),
             "dirty_reads": self.dirty_reads.len(),
             "dirty_read_example": self.dirty_reads.first().map(example),
             "refused_on_dirty_grounds": self.dirty_refusals.len(),

@@ -5,6 +5,7 @@
 
 use crate::plan::nemesis::{FaultKind, Inactivity};
 use crate::text;
+pub(crate) use quorate_checkers::final_phase::outcome_of as outcome;
 use quorate_checkers::history::{Event, EventView, History};
 use quorate_checkers::value::Value;
 use serde::Serialize;
@@ -67,11 +68,6 @@ pub(crate) fn fault_event(f: &str) -> FaultEvent {
 /// Returns how nodes are inactive during a fault of this kind, if they are.
 pub(crate) fn inactivity(kind: &str) -> Option<Inactivity> {
     FaultKind::ALL.iter().find(|known| known.name() == kind)?.inactivity()
-}
-
-/// Returns the outcome of an event's action; `None` if the event only announces it.
-pub(crate) fn outcome(event: EventView<'_>) -> Option<&str> {
-    event.field("outcome")?.as_str()
 }
 
 /// The field with the number of messages that a network fault lost, delayed, duplicated or
