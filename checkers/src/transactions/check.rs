@@ -404,7 +404,7 @@ pub(super) fn infer<T>(
             let inference = Inference {
                 committed: &lists.committed,
                 findings: &lists.findings,
-                explain: &|a, b, why| list_append::explain(table, &lists, a, b, why, stop),
+                explain: &|a, b, why| list_append::explain(table, &lists, a, b, why),
                 has_unknown_order: lists.has_unknown_order,
                 facts: &|| facts.get_or_init(|| list_append::facts(table, &lists)),
             };

@@ -35,7 +35,9 @@ use super::graph::{DependencyKind, Edges, RangeTree};
 use super::scratch::{NONE, Scratch};
 use super::stop::Stop;
 use super::table::{Action, KeyId, ListId, Outcome, Table, ValueId};
+use crate::FxMap;
 use rayon::prelude::*;
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 pub(super) use explain::explain;
@@ -72,6 +74,8 @@ pub(super) struct Lists {
     pub(super) has_unknown_order: bool,
     /// The elements that reads returned more than once.
     duplicated: BTreeSet<(KeyId, ValueId)>,
+    /// The places of the elements of those keys that explanations have needed.
+    places: RefCell<FxMap<KeyId, FxMap<ValueId, usize>>>,
 }
 
 /// Infers versions and dependencies of all keys, until `stop`.
@@ -106,6 +110,7 @@ fn infer_in_shares(table: &Table, shares: usize, stop: &Stop<'_>) -> Lists {
             longest: Vec::new(),
             has_unknown_order: false,
             duplicated: BTreeSet::new(),
+            places: RefCell::default(),
         };
         extend(&mut lists, share, share > 0);
         lists

@@ -1,6 +1,7 @@
 //! Checks long histories of correct databases, mostly of rows that are inserted and deleted. Almost
 //! all must be decided within a few steps.
 
+use crate::transactions_support::notation;
 use crate::transactions_support::random::{Op, Predicate, Row, Txn, World};
 use quorate_checkers::history::jsonl;
 use quorate_checkers::models::Family;
@@ -211,4 +212,20 @@ fn registers_with_equal_and_missing_ranks() {
         };
         assert_eq!(check(&history, &options).valid, Valid::True, "{model}");
     }
+}
+
+/// Two bulk appends to one list have 400 million pairs of elements. The closest one is shown.
+#[test]
+fn bulk_appends_to_one_list() {
+    let elements: Vec<u32> = (1..=40_000).collect();
+    let appends: Vec<_> = elements.iter().map(|it| format!(r#"["append","x",{it}]"#)).collect();
+    let (first, second) = (appends[..20_000].join(","), appends[20_000..].join(","));
+    let text = format!(
+        r#"0 ok {first}
+           1 ok ["r","x",[]],{second}
+           2 ok ["r","x",{elements:?}]"#
+    );
+    let why = check(&notation::history(&text), &Options::default()).why.unwrap();
+    assert!(why.contains("T1 did not see T2's append of 1 to x"), "{why}");
+    assert!(why.contains("T1 appended 20001 to x after T2 appended 20000"), "{why}");
 }

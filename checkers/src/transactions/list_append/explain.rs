@@ -2,64 +2,81 @@
 
 use super::Lists;
 use super::open::order_of;
-use crate::transactions::graph::DependencyKind;
-use crate::transactions::reason::{A, B, Reason, pairs};
-use crate::transactions::stop::Stop;
-use crate::transactions::table::{Action, KeyId, Table, ValueId};
+use crate::FxSet;
+use crate::transactions::graph::DependencyKind::{self, Rw, Wr, Ww};
+use crate::transactions::reason::{A, B, Reason};
+use crate::transactions::table::{Action, KeyId, Table, TxnId, ValueId};
 
 /// Returns the evidence for a data dependency from `a` to `b`. If there is more than one, it
-/// chooses the pair that is closest in the version order.
+/// chooses the pair that is closest in the version order. It sorts the micro-operations of `b`,
+/// because two bulk appends have too many pairs to try.
 pub(in crate::transactions) fn explain(
     table: &Table,
     lists: &Lists,
     a: u32,
     b: u32,
     why: DependencyKind,
-    stop: &Stop<'_>,
 ) -> Option<Reason> {
-    // The elements of a read without the reader's own appends at the end.
-    let by_others = |reader: u32, key: KeyId, read: Action| {
-        let accesses = lists.accesses.of_key(key);
-        let later = &accesses[accesses.partition_point(|access| access.txn < reader)..];
-        let is_own = |element: &&ValueId| {
-            let mut own = later.iter().take_while(|access| access.txn == reader);
-            own.any(|access| access.action == Action::Append(**element))
-        };
-        let elements = table.list_read(read)?;
-        let own = elements.iter().rev().take_while(is_own).count();
-        Some(&elements[..elements.len() - own])
+    let ops = |txn: u32| {
+        let all = table.ops(TxnId(txn)).iter().copied().enumerate();
+        all.filter(move |(_, op)| !lists.findings.ambiguous.contains(&op.key))
     };
-    let ranked = pairs(table, &lists.findings, (a, b), stop).filter_map(|(key, ops, actions)| {
-        let order = order_of(table, lists, key);
-        // An element that no read shows comes after all others.
-        let place =
-            |element| order.iter().position(|other| *other == element).unwrap_or(order.len());
-        let is_unread = |element| place(element) == order.len();
-        let append = |element| format!("{} to {}", table.value_text(element), table.key_text(key));
-        let (distance, before, after, text) = match (why, actions) {
-            (DependencyKind::Ww, (Action::Append(before), Action::Append(after))) => {
-                let distance = place(after).checked_sub(place(before) + 1)?;
-                let unread = if is_unread(after) { ", which nobody else read," } else { "" };
-                let (later, earlier) = (append(after), table.value_text(before));
-                let text = format!("{B} appended {later}{unread} after {A} appended {earlier}");
-                (distance, Some(before), Some(after), text)
-            }
-            (DependencyKind::Wr, (Action::Append(element), read)) => {
-                by_others(b, key, read)?.last().filter(|last| **last == element)?;
-                let text = format!("{B} read {A}'s append of {}", append(element));
-                (0, Some(element), None, text)
-            }
-            (DependencyKind::Rw, (read, Action::Append(after))) => {
-                let seen = by_others(a, key, read).filter(|seen| order.starts_with(seen))?;
-                let text = format!("{A} did not see {B}'s append of {}", append(after));
-                (place(after).checked_sub(seen.len())?, seen.last().copied(), Some(after), text)
+    let own: FxSet<_> = table.writes(TxnId(if why == Wr { b } else { a })).collect();
+    // The elements of a read without the reader's own appends at the end.
+    let by_others = |key: KeyId, read: Action| {
+        let elements = table.list_read(read)?;
+        let count = elements.iter().rev().take_while(|it| own.contains(&(key, **it))).count();
+        Some(&elements[..elements.len() - count])
+    };
+    // A `wr` dependency needs the same element, even one without a place, so it sorts by number.
+    let rank = |key: KeyId, it: ValueId| {
+        if why == Wr { it.0 as usize } else { place(table, lists, key, it) }
+    };
+    let targets = ops(b).filter_map(|(at, op)| {
+        let element = match (why, op.action) {
+            (Ww | Rw, Action::Append(element)) => element,
+            (Wr, read) => *by_others(op.key, read)?.last()?,
+            _ => return None,
+        };
+        Some((op.key, rank(op.key, element), at, element))
+    });
+    let mut targets: Vec<(KeyId, usize, usize, ValueId)> = targets.collect();
+    targets.sort_unstable();
+    let pairs = ops(a).filter_map(|(i, op)| {
+        let (least, before) = match (why, op.action) {
+            (Ww, Action::Append(element)) => (rank(op.key, element) + 1, Some(element)),
+            (Wr, Action::Append(element)) => (rank(op.key, element), Some(element)),
+            (Rw, read) => {
+                let order = order_of(table, lists, op.key);
+                let seen = by_others(op.key, read).filter(|seen| order.starts_with(seen))?;
+                (seen.len(), seen.last().copied())
             }
             _ => return None,
         };
-        let is_unread = why == DependencyKind::Ww && after.is_some_and(is_unread);
-        let json = |element: Option<ValueId>| element.map(|element| table.value_json(element));
-        let (before, after) = (json(before).unwrap_or_default(), json(after));
-        Some((distance, Reason { key, ops, before, after, is_unread, text }))
+        let next = targets.partition_point(|it| (it.0, it.1) < (op.key, least));
+        let &(key, found, j, element) = targets.get(next).filter(|it| it.0 == op.key)?;
+        (why != Wr || found == least).then_some((found - least, (i, j), key, before, element))
     });
-    ranked.min_by_key(|(distance, _)| *distance).map(|(_, reason)| reason)
+    let (_, ops, key, before, element) = pairs.min()?;
+    let is_unread = why == Ww && rank(key, element) == order_of(table, lists, key).len();
+    let unread = if is_unread { ", which nobody else read," } else { "" };
+    let append = format!("{} to {}", table.value_text(element), table.key_text(key));
+    let text = match why {
+        Ww => format!(
+            "{B} appended {append}{unread} after {A} appended {}",
+            table.value_text(before?)
+        ),
+        Wr => format!("{B} read {A}'s append of {append}"),
+        _ => format!("{A} did not see {B}'s append of {append}"),
+    };
+    let before = before.map(|it| table.value_json(it)).unwrap_or_default();
+    let after = (why != Wr).then(|| table.value_json(element));
+    Some(Reason { key, ops, before, after, is_unread, text })
+}
+
+/// Returns the first place of an element in its list. One that no read shows comes last.
+fn place(table: &Table, lists: &Lists, key: KeyId, element: ValueId) -> usize {
+    let (order, mut places) = (order_of(table, lists, key), lists.places.borrow_mut());
+    let index = || order.iter().copied().zip(0..order.len()).rev().collect();
+    places.entry(key).or_insert_with(index).get(&element).copied().unwrap_or(order.len())
 }
