@@ -360,9 +360,6 @@ impl Report<'_, '_> {
         };
         let open = |model: &&Model| matters(model) && holds.of(**model) == Valid::Unknown;
         let model = requested.iter().find(open)?;
-        if self.stop.has_stopped() {
-            return Some(LATE.to_owned());
-        }
         Some(holds.open.get(model).cloned().unwrap_or_else(|| {
             format!(
                 "Undecided whether the history is {model}: no violation was found, but it is not \

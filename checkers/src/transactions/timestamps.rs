@@ -345,21 +345,19 @@ impl<'t> Replay<'t> {
             let text = format!("{name} committed at {commit}, before its snapshot of {start}");
             self.anomaly("time-goes-back", text, &[id], None);
         }
-        for op in self.table.ops(id) {
-            let Action::Write(value) = op.action else { continue };
-            let key = op.key.0 as usize;
-            let (_, changed, by) = self.state[key];
+        for (key, value) in self.table.writes(id) {
+            let (_, changed, by) = self.state[key.0 as usize];
             if let Some(other) = by.filter(|other| *other != id && changed > start) {
                 let text = format!(
                     "{} (snapshot of {start}, committed at {commit}) overwrites {}, which {} \
                      changed at {changed}, in between",
                     self.table.name(id),
-                    self.table.key(op.key),
+                    self.table.key(key),
                     self.table.name(other)
                 );
                 self.anomaly("write-conflict", text, &[other, id], None);
             }
-            self.state[key] = (value, commit, Some(id));
+            self.state[key.0 as usize] = (value, commit, Some(id));
         }
     }
 

@@ -9,10 +9,7 @@ use crate::transactions::table::{Action, ValueId};
 
 /// Checks the accesses of one transaction to one key, in their order.
 pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &mut Scratch) {
-    if run.len() < 2 {
-        return;
-    }
-    if run.iter().all(|access| matches!(access.action, Action::Append(_))) {
+    if run.len() < 2 || run.iter().all(|access| matches!(access.action, Action::Append(_))) {
         return;
     }
     // The result of the previous read, and how many of its own appends came before that read.

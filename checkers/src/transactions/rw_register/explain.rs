@@ -1,12 +1,16 @@
 //! Explains why one transaction precedes another, by the values and the rule that show it.
 
 use super::Registers;
+use crate::grouped::with_key;
 use crate::transactions::access::Accesses;
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::reason::{A, B, Reason, pairs};
+use crate::transactions::reason::{A, B, Reason};
 use crate::transactions::stop::Stop;
 use crate::transactions::table::{Action, KeyId, MicroOp, Table, TxnId, ValueId};
 use std::collections::BTreeMap;
+
+/// The number of pairs of micro-operations that are tried even after the time limit.
+const PAIRS_MIN: usize = 256;
 
 /// Returns the evidence for a data dependency from `a` to `b`.
 pub(in crate::transactions) fn explain(
@@ -18,7 +22,14 @@ pub(in crate::transactions) fn explain(
     stop: &Stop<'_>,
 ) -> Option<Reason> {
     let (first, second) = (table.ops(TxnId(a)), table.ops(TxnId(b)));
-    pairs(table, &registers.findings, (a, b), stop).find_map(|(key, ops, actions)| {
+    let mut by_key: Vec<(KeyId, usize)> = second.iter().map(|op| op.key).zip(0..).collect();
+    // Ambiguous keys show no dependency.
+    by_key.retain(|(key, _)| !registers.findings.ambiguous.contains(key));
+    by_key.sort_unstable();
+    let pairs_of = |at: usize| with_key(&by_key, &first[at].key).iter().map(move |it| (at, it.1));
+    let pairs = (0..first.len()).flat_map(pairs_of).enumerate();
+    pairs.take_while(|(at, _)| *at < PAIRS_MIN || !stop.now()).find_map(|(_, ops)| {
+        let (key, actions) = (first[ops.0].key, (first[ops.0].action, second[ops.1].action));
         let (name, text) = (|| table.key_text(key), |value| table.value_text(value));
         let (did, u, v) = match (why, actions) {
             (DependencyKind::Wr, (Action::Write(u), Action::Read(v))) if u == v => {
