@@ -7,7 +7,7 @@
 use super::guess::fits_semaphore;
 use super::objects::{lock_input, token};
 use super::{ModelKind, Options, check, success};
-use crate::history::{History, INITIAL, KeyGroup, OpView};
+use crate::history::{Event, History, INITIAL, KeyGroup, OpView};
 use crate::model::MutexInput;
 use crate::value::Value;
 use crate::verdict::Valid;
@@ -27,6 +27,8 @@ const HEAP: &str = "The history may be right if this is a heap. Then use --model
                     which returns the greatest item. If it is a stack, use --model stack";
 const AMOUNTS: &str = "The history only adds numbers, so it may be about a counter. If it is about \
                        a set, use --model set";
+const ROWS: &str = "The history may be right if reads return the sum of a counter in a row. Then \
+                    record only the number. If this is a set, use --model set";
 
 /// With fewer takes, one wrong item looks like the opposite order.
 const TAKES_MIN: usize = 4;
@@ -43,11 +45,13 @@ pub fn undeclared(
         let is_status = op.output().is_none_or(Value::is_null) || success(&op) == Some(true);
         op.verb() == "add" && fits && is_status
     };
-    if kinds == [ModelKind::Set]
-        && initial.is_none_or(Value::is_number)
-        && history.ops().all(is_amount)
-    {
+    let fits = |history: &History, kind| check(history, kind, options).valid != Valid::False;
+    let may_sum = |kind: ModelKind| kinds == [kind] && initial.is_none_or(Value::is_number);
+    let has_sums = || with_bare_sums(history).is_some_and(|it| fits(&it, ModelKind::Counter));
+    if may_sum(ModelKind::Set) && history.ops().all(is_amount) {
         return Some(AMOUNTS);
+    } else if may_sum(ModelKind::GrowOnlySet) && has_sums() {
+        return Some(ROWS);
     } else if initial.is_some() {
         return None;
     }
@@ -70,7 +74,6 @@ pub fn undeclared(
     let is_take =
         |op: &OpView<'_>| !matches!(op.verb(), "insert" | "push") && op.output().is_some();
     history.ops().filter(is_take).nth(TAKES_MIN - 1)?;
-    let fits = |history: &History, kind| check(history, kind, options).valid != Valid::False;
     let is_least = || mirrored(history).is_some_and(|it| fits(&it, ModelKind::PriorityQueue));
     if kinds.contains(&ModelKind::Stack) {
         let has_item = |op: &OpView<'_>| op.output().is_some_and(|it| !it.is_null());
@@ -95,6 +98,26 @@ fn begins_with_acquire(group: &KeyGroup<'_>) -> bool {
         release.is_none_or(|it| op.end().unwrap_or(op.invoke.index) < it.invoke.index)
     };
     group.ops().filter(|op| is(op, MutexInput::Acquire)).any(is_early)
+}
+
+/// Returns the only value in rows such as `[1]` or `[{"n":1}]`, or `null` if there are no rows.
+fn cell(value: &Value) -> &Value {
+    match (value.as_list(), value.as_map()) {
+        (Some([only]), _) | (_, Some([(_, only)])) => cell(only),
+        (Some([]), _) => &Value::Null,
+        _ => value,
+    }
+}
+
+/// Returns the history without rows, if reads found several numbers, and nobody added one of them.
+fn with_bare_sums(history: &History) -> Option<History> {
+    let all = |f| history.ops().filter(move |op| op.verb() == f);
+    let added: BTreeSet<_> = all("add").map(|op| op.input().as_int()).collect::<Option<_>>()?;
+    let found = all("read").filter_map(|op| op.output()).map(cell).filter(|it| !it.is_null());
+    let sums: BTreeSet<_> = found.map(Value::as_int).collect::<Option<_>>()?;
+    let events = (sums.len() > 1 && !sums.is_subset(&added)).then(|| history.events().to_vec())?;
+    let bare = |event: Event| Event { value: cell(&event.value).clone(), ..event };
+    History::collect(events.into_iter().map(bare)).ok()
 }
 
 /// Returns the history with the order of its items reversed: the least becomes the greatest.
