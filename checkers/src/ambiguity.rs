@@ -18,6 +18,8 @@ const OBJECTS: &str = "Results have Java objects or shortened lists, whose text 
 /// The reason for [`History::without_open_clears`].
 pub const CLEARS: &str = "A transaction without a result writes null, and the history may be right \
                           if that found nothing to delete, and so conflicted with no other write";
+const CREATED: &str = "Each watch begins with a message without changes, and the history may be \
+                       right if that only confirms the watch. Leave out etcd's `created` response";
 
 /// Returns why the operations may mean something else. Some checks `need_no_arguments`.
 pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
@@ -31,7 +33,7 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
 }
 
-/// Returns the histories in which some results mean refusals or missing keys, each with the reason.
+/// Returns the histories in which some results mean something else, each with the reason.
 pub fn other_results(history: &History) -> Vec<(History, String)> {
     let refused = history.with_refused_adds().into_iter().chain(history.with_nulls_open());
     let refused = refused.map(|(reading, op)| {
@@ -50,6 +52,7 @@ pub fn other_results(history: &History) -> Vec<(History, String)> {
     results.extend(results.iter().filter_map(open).collect::<Vec<_>>());
     let all_deleted = [history].into_iter().chain(results.iter().map(|it| &it.0));
     results.extend(all_deleted.filter_map(deleted).collect::<Vec<_>>());
+    results.extend(history.without_confirmations().map(|it| (it, CREATED.to_owned())));
     results
 }
 
