@@ -70,7 +70,8 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     let mut reads = 0;
     let banks = history.by_key();
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {
-        let mut bank = match Bank::of(&group, &rules) {
+        let partial = partial_reads(&group);
+        let mut bank = match Bank::of(&group, &rules, &partial) {
             Ok(bank) => Bank { negative: rules.negative.or(bank.negative), ..bank },
             Err(why) => return CheckerReport::unknown(why),
         };
@@ -85,7 +86,9 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
             };
             let may_be_empty = bank.opened.is_none_or(|opened| op.invoke.index < opened)
                 && !(rules.has_sessions && saw_accounts.contains(&op.process()));
-            if check_read(&bank, op, balances, may_be_empty, &mut findings).is_some() {
+            if partial.contains(&op.position) {
+                findings.undecided(|| "reads name one account, but must show all accounts".into());
+            } else if check_read(&bank, op, balances, may_be_empty, &mut findings).is_some() {
                 reads += 1;
                 saw_accounts.insert(op.process());
             }
@@ -97,10 +100,10 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
 
 impl Bank {
     /// Determines the properties. Returns an error if `open` or the initial value is malformed.
-    fn of(group: &KeyGroup<'_>, rules: &Rules) -> Result<Bank, String> {
+    fn of(group: &KeyGroup<'_>, rules: &Rules, partial: &BTreeSet<usize>) -> Result<Bank, String> {
         let tried = || group.ops().filter(|op| op.f().as_str() == "open" && op.outcome != Fail);
         let opens = || tried().filter(|op| op.output().is_none() || is_granted(op));
-        let (usual, opened) = usual_total(group);
+        let (usual, opened) = usual_total(group, partial);
         let Some(op) = opens().min_by_key(|op| op.output().is_none()) else {
             let initial = group.history().initial();
             let total = match (rules.total, initial) {
@@ -169,12 +172,21 @@ impl Bank {
     }
 }
 
+/// Returns the positions of the reads with an argument, if the longest of them shows one balance.
+fn partial_reads(group: &KeyGroup<'_>) -> BTreeSet<usize> {
+    let has_argument = |op: &OpView<'_>| !op.input().is_null() && op.output() != Some(op.input());
+    let reads = || results(group.ops().filter(has_argument), "read");
+    let count = |it: &Value| it.get("balance").map(|_| 1).or_else(|| Some(balances_of(it)?.len()));
+    let are_partial = reads().filter_map(|it| count(it.1)).max() == Some(1);
+    reads().filter(|_| are_partial).map(|it| it.0.position).collect()
+}
+
 /// Returns the total that most reads show, and the first event at which a read had shown balances.
-fn usual_total(group: &KeyGroup<'_>) -> (i128, Option<OpIndex>) {
+fn usual_total(group: &KeyGroup<'_>, partial: &BTreeSet<usize>) -> (i128, Option<OpIndex>) {
     let mut totals: BTreeMap<i128, (usize, Reverse<usize>)> = BTreeMap::new();
     let mut opened = None;
     for (op, balances) in results(group.ops(), "read") {
-        if let Some(sum) = sum_of(balances) {
+        if let Some(sum) = sum_of(balances).filter(|_| !partial.contains(&op.position)) {
             totals.entry(sum).or_insert((0, Reverse(op.position))).0 += 1;
             let end = op.end();
             opened = opened.min(end).or(end);
