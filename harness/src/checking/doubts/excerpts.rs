@@ -14,8 +14,8 @@ use std::slice;
 
 const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens or sums \
                        instead of their arguments. Check the whole history";
-const STATUSES: &str = "An operation lacks its invocation, and its result may be a status instead \
-                        of the item that it added. Check the whole history, with invocations";
+const STATUSES: &str = "An operation lacks its invocation, and its result may be a status or the \
+                        contents, not the added item. Check the whole history, with invocations";
 const EXCERPT: &str = "The history is an excerpt, and may show effects of operations that it does \
                        not contain. Check the whole history. If no change is missing, say with \
                        --initial what the database held (`null` for nothing)";
@@ -131,7 +131,7 @@ fn changes_argument(op: &OpView<'_>) -> bool {
 /// Checks whether an invocation that the reader added may have a status in place of its item. The
 /// results of its kind count as items if they repeat the arguments. Without any argument, they must
 /// differ from each other, and another operation must have found one of them. A boolean or `null`
-/// is never an item.
+/// is never an item. If half of the appends extend another result, these may be the whole contents.
 fn may_lack_item(history: &History) -> bool {
     let done = || history.ops().filter(|op| op.outcome == EventType::Ok);
     let of_rows = linearizable::has_rows(history).then_some("write");
@@ -150,8 +150,18 @@ fn may_lack_item(history: &History) -> bool {
             let items = found.as_items().unwrap_or_default().iter();
             items.chain([found, op.input()]).any(|item| results.contains(&(op.key(), item)))
         };
-        results.len() < cut.len() || !done().filter(|op| op.verb() != f).any(finds)
+        let neighbours = results.iter().zip(results.iter().skip(1));
+        let longer = neighbours.filter(|(old, new)| old.0 == new.0 && extends(new.1, old.1));
+        results.len() < cut.len()
+            || f == "append" && 2 * longer.count() >= results.len()
+            || !done().filter(|op| op.verb() != f).any(finds)
     })
+}
+
+/// Checks whether a text or a list begins with another one.
+fn extends(new: &Value, old: &Value) -> bool {
+    new.as_str().zip(old.as_str()).is_some_and(|(new, old)| new.starts_with(old))
+        || new.as_list().zip(old.as_list()).is_some_and(|(new, old)| new.starts_with(old))
 }
 
 /// Checks whether the writes of registers may have a status in place of their values: none has an
