@@ -455,7 +455,13 @@ fn earlier_writes(history: &History, claims: &Claims) -> Option<(History, String
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checking::{Request, check};
     use quorate_checkers::format::{self, Format, Options};
+
+    pub(super) fn log(text: &str) -> History {
+        let options = Options { synthesise: true, ..Options::default() };
+        format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap().history
+    }
 
     #[test]
     fn a_cas_that_failed_without_an_error_may_not_have_been_refused() {
@@ -472,7 +478,6 @@ mod tests {
 
     #[test]
     fn what_came_before_a_history_counts_in_the_order_of_times_too() {
-        use crate::checking::{Request, check};
         let lock = |end| {
             vec![(0, "release", 1), (1, "acquire", 10), (2, "acquire", 30), (1, "release", end)]
         };
@@ -498,7 +503,6 @@ mod tests {
 
     #[test]
     fn a_crashed_write_without_its_invocation_explains_only_values_that_nobody_wrote() {
-        use crate::checking::{Request, check};
         for (last, valid) in [(4, Valid::Unknown), (1, Valid::False)] {
             let ops = [(0, "ok", "write", "1"), (0, "ok", "write", "2")];
             let ops = ops.into_iter().chain([(1, "info", "write", ":timed-out")]);
@@ -519,9 +523,7 @@ mod tests {
     fn a_value_that_the_history_writes_is_not_called_unwritten() {
         for (written, reason) in [(1, "nobody had written"), (2, "writes values such as 2")] {
             let text = format!("0 :ok :read 2\n0 :ok :write {written}\n");
-            let options = Options { synthesise: true, ..Options::default() };
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
-            let (_, why) = earlier_writes(&read.history, &Claims::default()).unwrap();
+            let (_, why) = earlier_writes(&log(&text), &Claims::default()).unwrap();
             assert!(why.contains(reason), "{why}");
         }
     }

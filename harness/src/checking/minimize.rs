@@ -1,6 +1,6 @@
 //! Shrinks a history that fails its check.
 
-use super::doubts::{Remaining, UNCAUSED, is_excerpt};
+use super::doubts::{Remaining, UNCAUSED, is_excerpt, reorder};
 use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
 use quorate_checkers::ambiguity::accesses;
@@ -163,8 +163,7 @@ fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
 fn certain_reading(history: &History) -> History {
     let unrefused = history.without_assumed_refusals();
     let marked = linearizable::original(unrefused.as_ref().unwrap_or(history));
-    let reordered = marked.with_ties_overlapping().or_else(|| marked.in_order_of_times());
-    reordered.unwrap_or(marked)
+    reorder(&marked).map_or(marked, |it| it.0)
 }
 
 /// Returns the total of each bank. It may be that of most reads, and so depend on the part.

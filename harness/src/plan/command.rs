@@ -66,15 +66,10 @@ impl Plan {
         for (key, value) in &self.workload_options {
             flag("--workload-opt", format!("{key}={value}"));
         }
-        if self.fail_fast {
-            words.push("--fail-fast".into());
-        }
-        if self.conditions == Some(Conditions::draw(self.seed)) {
-            words.push("--conditions random".into());
-        }
-        if self.clients_only {
-            words.push("--clients-only".into());
-        }
+        let is_random = self.conditions == Some(Conditions::draw(self.seed));
+        words.extend(self.fail_fast.then(|| "--fail-fast".to_owned()));
+        words.extend(is_random.then(|| "--conditions random".to_owned()));
+        words.extend(self.clients_only.then(|| "--clients-only".to_owned()));
         words.join(" ")
     }
 

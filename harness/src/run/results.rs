@@ -319,15 +319,11 @@ pub fn write_text(path: &Path, text: &impl std::fmt::Display) -> Result<()> {
 pub fn read_lines<T: DeserializeOwned>(path: &Path, what: &str) -> Result<Vec<T>> {
     let text = read_optional(path)?.unwrap_or_default();
     let mut values = Vec::new();
-    let mut lines = text.lines().enumerate().peekable();
-    while let Some((at, line)) = lines.next() {
-        match serde_json::from_str(line) {
-            Ok(value) => values.push(value),
-            Err(_) if lines.peek().is_none() && !text.ends_with('\n') => {}
-            Err(error) => {
-                return Err(error)
-                    .with_context(|| format!("{}, line {}: not {what}", path.display(), at + 1));
-            }
+    for (at, line) in text.split_inclusive('\n').enumerate() {
+        let place = || format!("{}, line {}: not {what}", path.display(), at + 1);
+        match serde_json::from_str::<T>(line.trim_end()) {
+            Err(_) if !line.ends_with('\n') => {}
+            value => values.push(value.with_context(place)?),
         }
     }
     Ok(values)

@@ -252,10 +252,7 @@ mod tests {
     #[test]
     fn windows_without_answers_are_clipped_to_the_fault() {
         let answers: Vec<u64> = (0..10).map(|at| at * 10).chain([400, 410, 900]).collect();
-        assert_eq!(
-            windows_without_answers(&answers, 50, 500, 100),
-            [(0.0, 0.0)].map(|_| (ms(90), ms(400)))
-        );
+        assert_eq!(windows_without_answers(&answers, 50, 500, 100), [(ms(90), ms(400))]);
         assert_eq!(windows_without_answers(&answers, 420, 800, 100), [(ms(420), ms(800))]);
         assert!(windows_without_answers(&answers, 0, 80, 100).is_empty());
     }

@@ -81,7 +81,7 @@ pub(in crate::checking) fn of_excerpt(
     if history.has_gaps() && history.ops().any(|op| changes_argument(&op)) {
         return Some(PAIRS.to_owned());
     }
-    let has = |f| final_phase::nemesis_events(history, f).next().is_some();
+    let has = |f: &str| final_phase::nemesis_events(history, f).next().is_some();
     if has(FINAL_PHASE) && !has(RUN_ENDED) {
         return Some("The excerpt ends within the final phase. Check the whole history".to_owned());
     }
@@ -256,13 +256,11 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_checkers::format::{self, Format, Options};
+    use crate::checking::doubts::tests::log;
 
     #[test]
     fn a_token_is_no_number_of_permits() {
-        let options = Options { synthesise: true, ..Options::default() };
-        let read = format::read(&b"0 :ok :acquire 9\n"[..], "test", Format::JepsenLog, options);
-        let why = of_excerpt(&read.unwrap().history, &[ModelKind::Semaphore], &[], &[]);
+        let why = of_excerpt(&log("0 :ok :acquire 9\n"), &[ModelKind::Semaphore], &[], &[]);
         assert_eq!(why.as_deref(), Some(AMOUNTS));
     }
 
@@ -280,9 +278,7 @@ mod tests {
             ("1 :ok :add 1\n2 :ok :add 2", "[1]", false),
         ] {
             let text = format!("{adds}\n0 :invoke :read nil\n0 :ok :read {seen}\n");
-            let options = Options { synthesise: true, ..Options::default() };
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options);
-            assert_eq!(may_lack_item(&read.unwrap().history), is_doubted, "{text}");
+            assert_eq!(may_lack_item(&log(&text)), is_doubted, "{text}");
         }
     }
 
@@ -298,9 +294,7 @@ mod tests {
         ] {
             let writes = written.split(' ').flat_map(|value| ["0 :ok :write ", value, "\n"]);
             let text = writes.chain(["0 :ok :read ", seen, "\n"]).collect::<String>();
-            let options = Options { synthesise: true, ..Options::default() };
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options);
-            assert_eq!(may_lack_value(&read.unwrap().history), is_doubted, "{text}");
+            assert_eq!(may_lack_value(&log(&text)), is_doubted, "{text}");
         }
     }
 
@@ -314,10 +308,8 @@ mod tests {
         ] {
             let rest = "0 :invoke :add 1\n0 :ok :add 1\n0 :invoke :read nil\n0 :ok :read []";
             let text = format!("1 {remove}\n{rest}\n");
-            let options = Options { synthesise: true, ..Options::default() };
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
             let kinds = ["nonlinearizable".to_owned()];
-            let why = of_excerpt(&read.history, &[], &kinds, &kinds);
+            let why = of_excerpt(&log(&text), &[], &kinds, &kinds);
             assert_eq!(why.is_some(), is_doubted, "{text}");
         }
     }
@@ -328,9 +320,8 @@ mod tests {
             [(":info :txn []", true), (":info :txn [[:w 1 1]]", false), (":ok :txn []", false)]
         {
             let text = format!("0 :invoke :txn []\n0 {end}\n");
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, Options::default());
             let kinds = ["garbage-read".to_owned()];
-            let why = of_excerpt(&read.unwrap().history, &[], &kinds, &kinds);
+            let why = of_excerpt(&log(&text), &[], &kinds, &kinds);
             assert_eq!(why.as_deref() == Some(STEPS), is_doubted, "{text}");
         }
     }

@@ -313,18 +313,13 @@ mod tests {
         let took_effect = |events: &[_]| any_took_effect(&history(events));
         let kill = ("kill", "installed", r#"["n1"]"#);
         let cut = ("start-partition", "installed", r#"{"n1":["n2"]}"#);
-        let count = |n| {
-            (
-                "stop-partition",
-                "installed",
-                if n { r#"{"messages":7}"# } else { r#"{"messages":0}"# },
-            )
-        };
+        let end = |value| ("stop-partition", "installed", value);
+        let (busy, idle) = (end(r#"{"messages":7}"#), end(r#"{"messages":0}"#));
         assert!(took_effect(&[kill]));
-        assert!(took_effect(&[cut, count(true)]));
+        assert!(took_effect(&[cut, busy]));
         assert!(took_effect(&[cut]), "it was active until the end");
-        assert!(took_effect(&[cut, count(false), kill]));
-        assert!(!took_effect(&[cut, count(false)]));
+        assert!(took_effect(&[cut, idle, kill]));
+        assert!(!took_effect(&[cut, idle]));
         assert!(!took_effect(&[("kill", "skipped", "null"), ("start", "skipped", "null")]));
         assert!(!took_effect(&[]));
     }
