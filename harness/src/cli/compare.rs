@@ -25,6 +25,7 @@ use crate::world::sim::default_conditions;
 use anyhow::{Result, ensure};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args as _, Command};
+use quorate_checkers::final_phase;
 use quorate_checkers::verdict::Valid;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -259,9 +260,11 @@ fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
         run.plan.script.clone_from(&script);
         let (file, replays) = (run.subject.file().cloned(), run.workload.can_be_replayed());
         let (done, mut column, consistent) = carry_out(args, run, name)?;
+        // A run that ended early, as with `--fail-fast`, has no operations for the later faults.
+        let is_whole = final_phase::begin(&done.history).is_some();
         // In another run, a remove may follow an add that was read but never acknowledged. An
         // observed-remove set may then keep the element, and only the bundled one says so.
-        if replays && done.history.ops().all(|op| op.f().as_str() != "remove") {
+        if replays && is_whole && done.history.ops().all(|op| op.f().as_str() != "remove") {
             script.get_or_insert_with(|| Script::record(&done.history, done.plan.concurrency));
         }
         let mut fault_free = Valid::Unknown;

@@ -359,6 +359,16 @@ fn commit_protocols_differ_in_how_long_they_block() {
     assert!(paxos > 2.0 * two_phase, "{two_phase} and {paxos} messages");
 }
 
+#[test]
+fn a_run_that_ends_early_does_not_shorten_the_load_of_the_next_target() {
+    let bench = tempfile::tempdir().unwrap();
+    let args = "compare --targets raft-kv:bug=follower-read,raft-kv:bug=lose-snapshot-tail --sim \
+                --fail-fast -t 12 -r 300 -n 3 --nemesis power --seed 1 -q";
+    let text = expect(&quorate(bench.path(), &args.split(' ').collect::<Vec<_>>()), 0);
+    let row = text.lines().find(|line| line.starts_with("linearizable")).unwrap();
+    assert_eq!(row.matches(" no (").count(), 2, "{text}");
+}
+
 /// Compares simulated targets in short runs without faults, which must show no anomalies.
 fn expect_no_anomalies(args: &str) {
     let bench = tempfile::tempdir().unwrap();
