@@ -20,18 +20,6 @@ use quorate_checkers::history::EventType;
 use quorate_checkers::value::Value;
 use quorate_targets::api::orders::{Order, Request, Response};
 use quorate_targets::api::{self, Outcome};
-use quorate_targets::node::NodeId;
-use quorate_targets::saga;
-
-pub(super) fn node_of(service: &str) -> NodeId {
-    match service {
-        "payments" => saga::PAYMENTS,
-        "inventory" => saga::INVENTORY,
-        "shipping" => saga::SHIPPING,
-        "replica" => saga::ORCHESTRATORS[1],
-        _ => saga::ORCHESTRATORS[0],
-    }
-}
 
 /// Converts an operation to a request. Unknown operations become reads.
 pub fn encode(invocation: &Invocation) -> api::Request {

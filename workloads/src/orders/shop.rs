@@ -1,10 +1,9 @@
 //! Draws random operations for the clients of a shop.
 
-use super::calls;
 use crate::generator::Invocation;
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
-use quorate_targets::saga::ledger::NOWHERE;
+use quorate_targets::saga::{self, ledger::NOWHERE};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::VecDeque;
@@ -87,7 +86,13 @@ impl Shop {
 
     /// Returns the node of a service, or n1 if the cluster is too small to have it.
     pub(super) fn node_of(&self, service: &str) -> NodeId {
-        let node = calls::node_of(service);
+        let node = match service {
+            "payments" => saga::PAYMENTS,
+            "inventory" => saga::INVENTORY,
+            "shipping" => saga::SHIPPING,
+            "replica" => saga::ORCHESTRATORS[1],
+            _ => saga::ORCHESTRATORS[0],
+        };
         if self.nodes.contains(&node) { node } else { NodeId(1) }
     }
 
