@@ -1,7 +1,7 @@
 //! Tests `quorate sim` and `quorate hunt` as a user calls them.
 
 use crate::binary::{command, expect, quorate};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
 
@@ -226,6 +226,24 @@ fn orders_that_commit_during_the_drain_are_not_stuck() {
     let output = quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>());
     // So few operations succeed during these faults that the verdict may be "unknown".
     assert!(matches!(output.status.code(), Some(0 | 2)), "{output:?}");
+}
+
+#[test]
+fn an_order_that_is_delayed_until_after_the_drain_is_not_stuck() {
+    let bench = tempfile::tempdir().unwrap();
+    let sim = "sim saga-orders -r 100 -t 4 --nemesis packet --seed 1 --conditions random";
+    quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>());
+    let plan = file(bench.path(), "results", "plan.json");
+    let mut plan: Value = serde_json::from_slice(&plan).unwrap();
+    plan["conditions"]["link"] = json!({"delay": {"fixed": 100_000}});
+    plan["conditions"]["client"] = json!({"fixed": 5_000_000});
+    // With this delay, an order that n5 has forwarded arrives between the drain and the book.
+    plan["schedule"] = json!([
+        {"at_ms": 500, "f": "start-packet", "aim": {"nodes": ["n5"]}, "packet": {"delay_ms": 3532}}
+    ]);
+    fs::write(bench.path().join("late.json"), plan.to_string()).unwrap();
+    let output = expect(&quorate(bench.path(), &["sim", "--plan", "late.json"]), 0);
+    assert!(output.contains(" 1 open"), "{output}");
 }
 
 #[test]

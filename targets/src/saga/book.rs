@@ -74,6 +74,9 @@ pub struct OrderBook {
     sagas: BTreeMap<String, Saga>,
     moves: Vec<StageChange>,
     open: BTreeSet<String>,
+    /// The time of the latest drain. No later change gets an earlier time: an order that was
+    /// delayed on its way to the log would seem to have been stuck since its request.
+    drained: Time,
 }
 
 impl StateMachine for OrderBook {
@@ -95,14 +98,17 @@ impl StateMachine for OrderBook {
     }
 
     fn apply(&mut self, entry: &Self::Command, index: Index, options: &Options) -> Reply {
-        let (command, at) = entry;
+        let (command, at) = (&entry.0, entry.1.max(self.drained));
+        if matches!(command, Command::Client(Request::Drain)) {
+            self.drained = at;
+        }
         let id = match command {
             Command::Client(Request::Place(order)) if self.get(&order.id).is_none() => {
                 if self.open.len() >= OPEN_MAX {
                     // Another copy of the request may be accepted later.
                     return Self::error(entry, false, "too many open orders");
                 }
-                self.place(order, options.style, *at);
+                self.place(order, options.style, at);
                 &order.id
             }
             Command::Client(Request::Cancel { order }) if self.get(order).is_none() => {
