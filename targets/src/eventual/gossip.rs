@@ -28,11 +28,6 @@ impl Detector {
         Detector { id: config.id, suspect_after, ticks: 0, heard }
     }
 
-    /// Sets this node's boot count.
-    pub(super) fn set_boot(&mut self, boot: u64) {
-        self.heard.insert(self.id, (Beat { boot, count: 0 }, 0));
-    }
-
     /// Checks whether a node is considered alive. A node that has just started suspects no other.
     pub(super) fn is_alive(&self, node: NodeId) -> bool {
         let since = self.heard.get(&node).map_or(0, |(_, tick)| *tick);
@@ -47,12 +42,9 @@ impl Detector {
         }
     }
 
-    fn beat(&mut self) {
+    fn beat(&mut self, boot: u64) {
         self.ticks += 1;
-        if let Some((beat, tick)) = self.heard.get_mut(&self.id) {
-            beat.count += 1;
-            *tick = self.ticks;
-        }
+        self.heard.insert(self.id, (Beat { boot, count: self.ticks }, self.ticks));
     }
 }
 
@@ -64,7 +56,7 @@ impl Eventual {
     }
 
     pub(super) fn on_gossip_due(&mut self, cx: &mut Context<'_, Eventual>) {
-        self.detector.beat();
+        self.detector.beat(self.boots);
         if let Some(peer) = self.random_peer(cx) {
             let beats =
                 self.detector.heard.iter().map(|(node, (beat, _))| (*node, *beat)).collect();

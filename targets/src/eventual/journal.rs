@@ -55,7 +55,6 @@ pub(super) fn boot(config: Config, journal: Vec<Record>) -> Result<Eventual, Str
         node.replay(record);
     }
     node.boots += 1;
-    node.detector.set_boot(node.boots);
     Ok(node)
 }
 
