@@ -140,9 +140,10 @@ fn start(
             }
             None
         };
-        // A node may have counted as ready only because there was no sign to wait for.
+        // A node may have counted as ready only because there was no sign to wait for. Nodes
+        // without a client must serve too, or the final phase would blame their recovery.
         let clients = tokio::select! {
-            clients = factory.start_all(&launch, count) => clients?,
+            clients = factory.start_all(&launch, count.max(launch.members().len())) => clients?,
             Some(UnexpectedExit { node, reason }) = exit_events.recv() => {
                 return Err(ClusterError::Ended { node, ended: launch.with_hint(reason) }.into());
             }
@@ -157,7 +158,7 @@ fn start(
     if let Some(fleet) = deployment.fleet() {
         watch_agents(&mut world, fleet, plan)?;
     }
-    for client in clients {
+    for client in clients.into_iter().take(count) {
         match client {
             Client::Command(client) => world.threads.add([*client]),
             Client::BuiltIn(client) => world.threads.add([*client]),

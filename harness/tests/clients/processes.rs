@@ -261,6 +261,14 @@ fn a_target_file_limits_its_number_of_nodes() {
     }
 }
 
+#[test]
+fn a_node_without_a_client_must_serve_before_the_run() {
+    let script = r#"while read -r line; do echo '{"type":"ok","value":null}'; done"#;
+    let lines = "nodes = 2\nnode.n2.client = 'no-such-client'";
+    let (_folder, _, stderr) = run_with(script, lines, "-c 1 -t 1s");
+    assert!(stderr.contains("the client of n2 completed no operation"), "{stderr}");
+}
+
 /// One client of `postgres-replica`, for example, reads the replica only in the final phase.
 #[test]
 fn a_run_warns_of_nodes_without_a_client() {
