@@ -177,8 +177,11 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     // It may contain spaces too, if the URL begins the text or is in double quotes.
     let before = text[..begin - "://".len()].trim_end_matches(char::is_alphanumeric);
     let is_word = !before.is_empty() && !before.ends_with('"');
-    let ends = |c: char| if c == ' ' { is_word } else { c.is_whitespace() || c == '"' };
+    let ends = |c: char| if c == ' ' { is_word } else { c.is_whitespace() };
     let url = text[begin..].split(ends).next()?;
+    // A double quote ends the URL only if it closes the one before it.
+    let closes = |url: &str| before.ends_with(if url.ends_with('\\') { "\\\"" } else { "\"" });
+    let url = url.match_indices('"').map(|it| &url[..it.0]).find(|it| closes(it)).unwrap_or(url);
     // For NATS, a name without a password is a token. For `redis-cli`, it is the password.
     if ["nats://", "redis://"].iter().any(|scheme| text[..begin].ends_with(scheme))
         && std::env::var_os(VARIABLE).is_none()
@@ -281,6 +284,7 @@ mod tests {
             ("PGPASSWORD=a,b db --password c,d -v", "PGPASSWORD=* db --password * -v"),
             ("http://h?api_key=a&key=1 --api-key b", "http://h?api_key=*&key=1 --api-key *"),
             ("redis://:a b@h \"redis://:c d@h\"", "redis://:*@h \"redis://:*@h\""),
+            (r#"x://:a"b@h "x://:c\"d@h" "x://h:1" @"#, r#"x://:*@h "x://:*@h" "x://h:1" @"#),
             ("redis://p@h:1", "redis://*@h:1"),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
