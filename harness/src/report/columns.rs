@@ -219,10 +219,7 @@ pub(super) fn packed(columns: &[Vec<u8>], texts: &[String]) -> Vec<u8> {
     for part in columns.iter().chain([&text_bytes]) {
         varint(&mut out, part.len() as u64);
     }
-    for part in columns.iter().chain([&text_bytes]) {
-        out.extend_from_slice(part);
-    }
-    out
+    [out, columns.concat(), text_bytes].concat()
 }
 
 /// Checks whether the completion has no fields that differ from the invocation, except its

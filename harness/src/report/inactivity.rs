@@ -17,8 +17,7 @@ pub(super) struct Gap {
 /// Returns for each node the periods in which it was down or paused, in order of time.
 pub(super) fn of(history: &History) -> BTreeMap<String, Vec<Gap>> {
     let mut gaps_by_node: BTreeMap<String, Vec<Gap>> = BTreeMap::new();
-    let nemesis = history.nemesis();
-    for event in nemesis.filter(|event| windows::outcome(*event) == Some("installed")) {
+    for event in history.nemesis().filter(|event| windows::outcome(*event) == Some("installed")) {
         let (kind, begins) = match windows::fault_event(event.f()) {
             FaultEvent::Begins(kind) => (kind, true),
             FaultEvent::Ends(kind) => (kind, false),
