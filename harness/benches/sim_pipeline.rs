@@ -14,9 +14,8 @@ use quorate::hunt::trial::carry_out;
 use quorate::plan::Plan;
 use quorate::plan::catalog;
 use quorate::plan::nemesis::FaultKind;
-use quorate::world::sim::default_conditions;
 use quorate_targets::seed::Seed;
-use quorate_targets::sim::Detail;
+use quorate_targets::sim::{Conditions, Detail};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -32,7 +31,7 @@ fn plan(nodes: u16) -> Plan {
         target_options: BTreeMap::from([("snapshot-every".into(), "500".into())]),
         ..FixedParameters::of(&target)
     };
-    Plan { conditions: Some(default_conditions()), ..random_plan(&fixed, Seed(1)).unwrap() }
+    Plan { conditions: Some(Conditions::default()), ..random_plan(&fixed, Seed(1)).unwrap() }
 }
 
 #[divan::bench(args = [3, 5, 9, 15, 25], max_time = 2)]

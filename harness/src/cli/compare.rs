@@ -21,12 +21,12 @@ use crate::terminal::{interrupt, out, output};
 use crate::world::Leftovers;
 use crate::world::external::{file::TargetFile, template};
 use crate::world::processes::StartError;
-use crate::world::sim::default_conditions;
 use anyhow::{Result, ensure};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args as _, Command};
 use quorate_checkers::final_phase;
 use quorate_checkers::verdict::Valid;
+use quorate_targets::sim::Conditions;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -295,7 +295,7 @@ fn plan(
     let (mut plan, file) = plans::plan(&configuration.target, &run_options)?;
     if args.sim {
         catalog::simulated(&configuration.target)?;
-        plan.conditions = Some(default_conditions());
+        plan.conditions = Some(Conditions::default());
         // A violated invariant would end one run early, although no client notices it.
         plan.clients_only = true;
     }

@@ -7,7 +7,6 @@ use crate::outln;
 use crate::plan::{catalog, command};
 use crate::run::Run;
 use crate::run::results::{self, file};
-use crate::world::sim::default_conditions;
 use anyhow::Result;
 use quorate_checkers::verdict::Valid;
 use quorate_targets::sim::Conditions;
@@ -52,7 +51,7 @@ impl Args {
         let target = catalog::simulated(self.target.as_deref().unwrap_or_default())?;
         let (mut plan, _) = run::plan(target.name, &self.options)?;
         plan.conditions = Some(match self.conditions {
-            ConditionsChoice::Ideal => default_conditions(),
+            ConditionsChoice::Ideal => Conditions::default(),
             ConditionsChoice::Random => Conditions::draw(plan.seed),
         });
         plan.clients_only = self.clients_only;
@@ -88,7 +87,7 @@ fn read(path: &Path) -> Result<Run> {
     // A simulation's plan already has the command that repeats it. The command of a real run
     // would not simulate it.
     if !plan.is_simulated() {
-        plan.conditions = Some(default_conditions());
+        plan.conditions = Some(Conditions::default());
         plan.command = command::about("sim --plan", path);
     }
     Run::new(plan, None).map_err(|error| usage_error(format!("{}: {error:#}", path.display())))

@@ -7,9 +7,9 @@ use crate::plan::storm::{RATE, TIME_LIMIT, WORKLOAD};
 use crate::plan::{Plan, duration};
 use crate::run::Run;
 use crate::terminal::out;
-use crate::world::sim::default_conditions;
 use anyhow::Result;
 use quorate_targets::seed::Seed;
+use quorate_targets::sim::Conditions;
 use quorate_targets::storm::{self, SCENARIOS, Scenario};
 use serde_json::json;
 use std::process::ExitCode;
@@ -74,7 +74,7 @@ impl Args {
             time_limit: self.time_limit.unwrap_or(TIME_LIMIT),
             seed,
             target_options: storm::with_defaults(cure, &given),
-            conditions: Some(default_conditions()),
+            conditions: Some(Conditions::default()),
             ..Plan::new(scenario.name, WORKLOAD, scenario.nodes)
         };
         Run::new(plan.with_storm(scenario).map_err(usage_error)?, None)

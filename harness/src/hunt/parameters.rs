@@ -8,7 +8,6 @@
 use crate::plan::Plan;
 use crate::plan::catalog::Target;
 use crate::plan::nemesis::{self, FaultKind};
-use crate::world::sim::default_conditions;
 use anyhow::Result;
 use quorate_targets::bugs::Bug;
 use quorate_targets::node::{Config, NodeId};
@@ -152,7 +151,7 @@ pub fn random_plan(fixed: &FixedParameters, seed: Seed) -> Result<Plan> {
         bugs: fixed.bugs.clone(),
         target_options,
         workload_options,
-        conditions: Some(if is_ideal { default_conditions() } else { Conditions::draw(seed) }),
+        conditions: Some(if is_ideal { Conditions::default() } else { Conditions::draw(seed) }),
         clients_only: fixed.clients_only,
         ..Plan::new(fixed.target, fixed.workload, nodes)
     };

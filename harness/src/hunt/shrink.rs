@@ -14,7 +14,6 @@ use crate::plan::Plan;
 use crate::plan::nemesis::{Action, Scheduled, pairs};
 use crate::plan::script::Script;
 use crate::run::Run;
-use crate::world::sim::default_conditions;
 use anyhow::{Result, bail};
 use quorate_checkers::ddmin::ddmin;
 use quorate_checkers::final_phase;
@@ -296,7 +295,7 @@ impl Shrinker<'_> {
     /// Replaces the conditions with short constant delays, first as a whole and then part by part.
     fn conditions(&mut self) {
         let fixed = |micros| Delay::Fixed(sim::Nanos::from_micros(micros));
-        let mut ideal = default_conditions();
+        let mut ideal = Conditions::default();
         (ideal.link.delay, ideal.client) = (fixed(500), fixed(100));
         (ideal.disk.sync, ideal.boot) = (fixed(1_000), fixed(10_000));
         let parts: [ConditionsPart; 8] = [

@@ -37,12 +37,6 @@ const LEADER_RETRY: Nanos = Nanos(50_000_000);
 /// The time between two counts of the work in a storm.
 const WORK_INTERVAL: u64 = 1_000_000_000;
 
-/// Returns the network and disk conditions of a cluster on one machine, which are the default.
-pub fn default_conditions() -> Conditions {
-    let Setup { link, client, disk, boot, .. } = Setup::new(1);
-    Conditions { link, client, disk, boot }
-}
-
 /// A fault action that waits for a leader.
 struct PendingAction {
     action: Action,
@@ -96,7 +90,7 @@ impl Simulated {
         plan: &Plan,
         trial: Option<Detail>,
     ) -> Result<Simulated> {
-        let mut setup = Setup::new(plan.nodes).with_conditions(conditions);
+        let mut setup = Setup { conditions, ..Setup::new(plan.nodes) };
         setup.detail = trial.unwrap_or(setup.detail);
         setup.message_log_max =
             if trial.is_none_or(|detail| detail == Detail::Payloads) { MESSAGES_MAX } else { 0 };
@@ -354,7 +348,7 @@ impl World for Simulated {
         if self.stage == Stage::Disturbed {
             self.stage = Stage::Healed;
         }
-        let Conditions { link, disk, .. } = default_conditions();
+        let Conditions { link, disk, .. } = Conditions::default();
         self.set_links(|_, _| link);
         for node in self.members.clone() {
             self.cluster.inject(&Fault::Disk { node, disk });

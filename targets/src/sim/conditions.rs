@@ -1,4 +1,4 @@
-//! Random conditions for the runs of a hunt: network, disks and clients.
+//! The conditions of a run: network, disks and clients. A hunt draws them at random.
 //!
 //! Swarm testing (Groce et al., ISSTA 2012): runs that each use only some of the possible features
 //! find more bugs than runs that always use all of them. So each condition is close to ideal in
@@ -6,7 +6,6 @@
 
 use super::disk::{DiskBehaviour, Survival};
 use super::network::Link;
-use super::setup::Setup;
 use super::time::{Delay, Nanos, Ppm};
 use crate::seed::Seed;
 use rand::RngExt;
@@ -54,12 +53,20 @@ impl Conditions {
     }
 }
 
-impl Setup {
-    /// Applies these conditions to the setup.
-    #[must_use]
-    pub fn with_conditions(self, conditions: Conditions) -> Setup {
-        let Conditions { link, client, disk, boot } = conditions;
-        Setup { link, client, disk, boot, ..self }
+impl Default for Conditions {
+    /// Returns the conditions on one machine or in one rack: messages take 0.1 to 0.5 ms, syncs
+    /// 0.5 to 1.5 ms, boots 5 to 20 ms.
+    fn default() -> Conditions {
+        let uniform = |base, jitter| Delay::Uniform {
+            base: Nanos::from_micros(base),
+            jitter: Nanos::from_micros(jitter),
+        };
+        Conditions {
+            link: Link::delayed(uniform(100, 400)),
+            client: uniform(50, 100),
+            disk: DiskBehaviour::healthy(uniform(500, 1_000)),
+            boot: uniform(5_000, 15_000),
+        }
     }
 }
 

@@ -91,7 +91,8 @@ impl Simulation {
     pub(super) fn plan_boot(&mut self, node: usize) {
         self.hosts[node].state = ProcessState::Booting;
         let word = self.hosts[node].boot_rng.next_u64();
-        self.schedule(node, self.setup.boot.draw(word).min(BOOT_MAX), ProcessEvent::Boot);
+        let delay = self.setup.conditions.boot.draw(word).min(BOOT_MAX);
+        self.schedule(node, delay, ProcessEvent::Boot);
     }
 
     pub(super) fn plan_resume(&mut self, node: usize) {

@@ -1,8 +1,6 @@
 //! The initial configuration of a simulated cluster.
 
-use super::disk::DiskBehaviour;
-use super::network::Link;
-use super::time::{Delay, Nanos};
+use super::conditions::Conditions;
 use super::trace::Detail;
 use crate::bugs::Bug;
 use crate::node::{Config, NodeId};
@@ -12,14 +10,8 @@ use crate::node::{Config, NodeId};
 pub struct Setup {
     /// The nodes, numbered from 1 without gaps.
     pub nodes: Vec<Config>,
-    /// The behaviour of all links between nodes.
-    pub link: Link,
-    /// The latency between clients and nodes, in each direction.
-    pub client: Delay,
-    /// The behaviour of all disks.
-    pub disk: DiskBehaviour,
-    /// The time from the start of a node to its first input.
-    pub boot: Delay,
+    /// The behaviour of the network and the disks.
+    pub conditions: Conditions,
     /// Whether timers fire by themselves. If not, they fire only through
     /// [`World::fire`](super::World::fire), for scripted scenarios.
     pub timers: bool,
@@ -30,20 +22,12 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// Returns a healthy cluster of `nodes` nodes, as on one machine or in one rack: messages
-    /// take 0.1 to 0.5 ms, syncs 0.5 to 1.5 ms, boots 5 to 20 ms.
+    /// Returns a healthy cluster of `nodes` nodes, with the default conditions.
     #[must_use]
     pub fn new(nodes: u16) -> Setup {
-        let uniform = |base, jitter| Delay::Uniform {
-            base: Nanos::from_micros(base),
-            jitter: Nanos::from_micros(jitter),
-        };
         Setup {
             nodes: configs(nodes),
-            link: Link::delayed(uniform(100, 400)),
-            client: uniform(50, 100),
-            disk: DiskBehaviour::healthy(uniform(500, 1_000)),
-            boot: uniform(5_000, 15_000),
+            conditions: Conditions::default(),
             timers: true,
             detail: Detail::Events,
             message_log_max: 0,

@@ -92,14 +92,14 @@ impl Simulation {
                 return Err(SetupError(why));
             }
         }
-        let host = |config| NodeHost::new(seed, config, setup.disk);
+        let host = |config| NodeHost::new(seed, config, setup.conditions.disk);
         let mut simulation = Simulation {
             now: Nanos::ZERO,
             instant: 0,
             queue: Queue::new(),
             nodes,
             hosts: setup.nodes.iter().cloned().map(host).collect(),
-            network: Network::new(seed, size, setup.link),
+            network: Network::new(seed, size, setup.conditions.link),
             tokens: 0,
             stop: None,
             effects: Vec::new(),
@@ -207,7 +207,7 @@ impl Simulation {
         };
         self.trace.record(self.now, EventKind::Ask, Some(index), None, token.0, Some(&request));
         let word = self.hosts[index].from_clients.next_u64();
-        let at = self.now + self.setup.client.draw(word);
+        let at = self.now + self.setup.conditions.client.draw(word);
         self.queue.push(at, Event::Request { node: index, token, request });
         token
     }
@@ -228,7 +228,7 @@ impl Simulation {
     /// Sends a result to the client.
     pub(super) fn answer(&mut self, node: usize, observed: Output<Payload>) {
         let word = self.hosts[node].to_clients.next_u64();
-        self.queue.push(self.now + self.setup.client.draw(word), Event::Out(observed));
+        self.queue.push(self.now + self.setup.conditions.client.draw(word), Event::Out(observed));
     }
 
     pub(super) fn report_stop(&mut self, node: usize, why: String) {

@@ -8,8 +8,8 @@ use quorate_targets::bugs;
 use quorate_targets::node::{Effect, Input, Node, NodeId};
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{
-    Checked, Delay, Detail, DiskBehaviour, Fault, Gate, Link, Nanos, NodeEvent, Observer, Output,
-    Setup, Token, View, World,
+    Checked, Conditions, Delay, Detail, DiskBehaviour, Fault, Gate, Link, Nanos, NodeEvent,
+    Observer, Output, Setup, Token, View, World,
 };
 use serde::{Serialize, de::DeserializeOwned};
 use std::cell::RefCell;
@@ -212,12 +212,11 @@ pub(crate) fn id(name: &str) -> Result<NodeId> {
 /// Returns a cluster for scripted scenarios: each message takes 1 ms, everything else takes
 /// no time, and the trace includes the contents of messages.
 pub(crate) fn scripted(nodes: u16) -> Setup {
-    Setup {
+    let conditions = Conditions {
         link: Link::delayed(Delay::Fixed(Nanos::from_millis(1))),
         client: Delay::NONE,
         disk: DiskBehaviour::healthy(Delay::NONE),
         boot: Delay::NONE,
-        detail: Detail::Payloads,
-        ..Setup::new(nodes)
-    }
+    };
+    Setup { conditions, detail: Detail::Payloads, ..Setup::new(nodes) }
 }

@@ -90,10 +90,12 @@ fn random_run(seed: u64) -> (World<Toy, DurabilityClaims>, Vec<Output<Response>>
         loss: Ppm::percent(rng.random_range(0..10)),
         duplicate: Ppm::percent(rng.random_range(0..10)),
         reorder: Ppm::percent(rng.random_range(0..50)),
-        ..Setup::new(1).link
+        ..Setup::new(1).conditions.link
     };
     let nodes = rng.random_range(2..6);
-    let setup = Setup { link, disk: world_disk(&mut rng), ..Setup::new(nodes) };
+    let mut setup = Setup::new(nodes);
+    setup.conditions.link = link;
+    setup.conditions.disk = world_disk(&mut rng);
     let mut world = World::observed(Seed(seed), setup, DurabilityClaims::default()).unwrap();
     let mut out = Vec::new();
     for value in 0..400 {

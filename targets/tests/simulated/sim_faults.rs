@@ -16,7 +16,8 @@ const MS: Nanos = Nanos::from_millis(1);
 /// Returns a world of `nodes` running toys. Timers are manual, and syncs take 10 ms.
 fn scenario(nodes: u16) -> World<Toy> {
     let disk = DiskBehaviour::healthy(Delay::Fixed(Nanos::from_millis(10)));
-    let setup = Setup { timers: false, disk, ..scripted(nodes) };
+    let mut setup = Setup { timers: false, ..scripted(nodes) };
+    setup.conditions.disk = disk;
     let mut world = World::new(Seed(1), setup).unwrap();
     assert_eq!(world.poll(Nanos::NEVER), Ok(None));
     world
@@ -242,7 +243,8 @@ fn a_rewrite_is_atomic() {
             survival: Survival::Prefix,
             ..DiskBehaviour::healthy(Delay::Fixed(Nanos::from_millis(10)))
         };
-        let setup = Setup { timers: false, disk: behaviour, ..scripted(1) };
+        let mut setup = Setup { timers: false, ..scripted(1) };
+        setup.conditions.disk = behaviour;
         let mut world: World<Toy> = World::new(Seed(seed), setup).unwrap();
         for value in 1..=3 {
             world.submit(N1, Request::Write(value));

@@ -103,7 +103,8 @@ fn dead_nodes_refuse_requests_and_crashing_nodes_lose_them() {
 
 #[test]
 fn a_request_that_arrives_after_a_restart_is_answered() {
-    let setup = Setup { client: Delay::Fixed(Nanos::from_millis(5)), ..scripted(1) };
+    let mut setup = scripted(1);
+    setup.conditions.client = Delay::Fixed(Nanos::from_millis(5));
     let mut world: World<Toy> = World::new(Seed(1), setup).unwrap();
     let token = world.submit(N1, Request::Write(7));
     world.inject(&Fault::Kill { node: N1 });

@@ -50,10 +50,10 @@ struct Driver {
 
 impl Driver {
     fn new(run: &Run<'_>, seed: Seed) -> Driver {
-        let setup = Setup { detail: Detail::Digest, ..Setup::new(5) };
+        let mut setup = Setup { detail: Detail::Digest, ..Setup::new(5) };
         let sync = Delay::Fixed(quorate_targets::sim::Nanos::from_micros(300));
         let disk = DiskBehaviour { survival: Survival::Nothing, ..DiskBehaviour::healthy(sync) };
-        let setup = Setup { disk, ..setup };
+        setup.conditions.disk = disk;
         let options = run.target.iter();
         let setup = options.fold(setup, |setup, (name, value)| setup.with_option(name, value));
         let setup = run.bugs.iter().fold(setup, |setup, bug| setup.with_bug(*bug));

@@ -51,7 +51,7 @@ fn setup(rng: &mut ChaCha8Rng, options: &BTreeMap<&str, &str>, bugs: &[Bug]) -> 
     let survival = if rng.random_bool(0.5) { Survival::Nothing } else { Survival::Prefix };
     let jitter = Nanos::from_millis(rng.random_range(1..10));
     let sync = Delay::Uniform { base: Nanos::from_micros(100), jitter };
-    setup.disk = DiskBehaviour { survival, ..DiskBehaviour::healthy(sync) };
+    setup.conditions.disk = DiskBehaviour { survival, ..DiskBehaviour::healthy(sync) };
     let setup = options.iter().fold(setup, |setup, (name, value)| setup.with_option(name, value));
     bugs.iter().fold(setup, |setup, bug| setup.with_bug(*bug))
 }

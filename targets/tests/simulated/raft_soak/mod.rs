@@ -69,7 +69,7 @@ fn soak(seed: u64, bugs: &[Bug]) -> Result<CoverageCounters, String> {
 fn draw_setup(rng: &mut ChaCha8Rng, bugs: &[Bug]) -> Setup {
     let mut setup = Setup::new(if rng.random_bool(0.5) { 3 } else { 5 });
     setup.detail = Detail::Digest;
-    setup.disk = DiskBehaviour {
+    setup.conditions.disk = DiskBehaviour {
         survival: if rng.random_bool(0.5) { Survival::Nothing } else { Survival::Prefix },
         ..DiskBehaviour::healthy(Delay::Uniform {
             base: Nanos::from_micros(100),
