@@ -17,7 +17,9 @@ use std::fmt::{self, Debug};
 use std::time::Duration;
 
 /// The ID of a cluster member; members are numbered from 1 and written `n1`, `n2`, ...
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct NodeId(pub u16);
 

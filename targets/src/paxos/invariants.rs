@@ -31,15 +31,17 @@ const STATES: &[&str] = &[
 ];
 
 type Value<C> = Option<Arc<Entry<C>>>;
+/// With `M::Command` in a field, `derive` would require a default command.
+type Command<M> = <M as StateMachine>::Command;
 
 /// The observer that checks the invariants of a simulated cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Invariants<M: StateMachine> {
-    slots: BTreeMap<Slot, SlotHistory<M::Command>>,
+    slots: BTreeMap<Slot, SlotHistory<Command<M>>>,
     /// The highest ballot that each node is known to have promised.
     promises: BTreeMap<NodeId, Ballot>,
     /// The values that each running node has accepted but not applied.
-    accepted: BTreeMap<NodeId, BTreeMap<Slot, Value<M::Command>>>,
+    accepted: BTreeMap<NodeId, BTreeMap<Slot, Value<Command<M>>>>,
     before: StateBefore,
     /// A violation found while handling a message.
     violation: Option<Broken>,
@@ -70,19 +72,6 @@ struct StateBefore {
     leads: bool,
     /// Whether the step may install the state of another node.
     state: bool,
-}
-
-impl<M: StateMachine> Default for Invariants<M> {
-    fn default() -> Self {
-        Invariants {
-            slots: BTreeMap::new(),
-            promises: BTreeMap::new(),
-            accepted: BTreeMap::new(),
-            before: StateBefore::default(),
-            violation: None,
-            counters: CoverageCounters::declare(STATES),
-        }
-    }
 }
 
 impl<C> Default for SlotHistory<C> {
@@ -300,6 +289,6 @@ impl<M: StateMachine> Observer<PaxosReplica<M>> for Invariants<M> {
     }
 
     fn coverage(&self) -> CoverageCounters {
-        self.counters.clone()
+        self.counters.with(STATES)
     }
 }

@@ -36,6 +36,7 @@ pub(super) struct Clients {
 }
 
 /// One client thread.
+#[derive(Default)]
 struct Slot {
     /// The node for operations that name none.
     node: NodeId,
@@ -60,16 +61,7 @@ impl Clients {
     pub(super) fn new(plan: &Plan) -> Clients {
         let (count, mut nodes) = (plan.concurrency, plan.members().into_iter().cycle());
         let mut node = || nodes.next().unwrap_or(NodeId(1));
-        let slot = |process| Slot {
-            node: node(),
-            process,
-            others: BTreeMap::new(),
-            newest: process,
-            seq: 0,
-            open: None,
-            is_renewed: false,
-            is_refused: false,
-        };
+        let slot = |process| Slot { node: node(), process, newest: process, ..Slot::default() };
         Clients {
             threads: (0..count as u64).map(Process::Client).collect(),
             free: (0..count).collect(),
