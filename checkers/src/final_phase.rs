@@ -478,7 +478,7 @@ pub(crate) fn of_key(key: Option<&Value>) -> String {
     key.map_or_else(String::new, |key| format!(" of {}", key_text(key)))
 }
 
-/// Formats a key; strings have no quotes.
+/// Formats a key or another value; strings have no quotes.
 pub fn key_text(key: &Value) -> String {
     key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }

@@ -44,8 +44,8 @@ mod values;
 mod variant;
 
 pub use call::Call;
-pub use describe::CHECKER;
 pub(crate) use describe::success;
+pub use describe::{CHECKER, counted};
 pub use from_calls::{Request, check_calls, history_of};
 pub use guess::{check_each, guess, has_rows};
 pub(crate) use initial::{filling, same_initial};

@@ -1,7 +1,8 @@
 //! Formats text for people: numbers with units, and strings without invisible characters.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use quorate_checkers::value::Value;
+pub(crate) use quorate_checkers::final_phase::key_text as plain;
+pub(crate) use quorate_checkers::linearizable::counted as count_plain;
 use quorate_checkers::verdict::Valid;
 use std::fmt::Write;
 
@@ -90,12 +91,6 @@ pub(crate) fn count(n: usize, one: &str) -> String {
     format!("{} {one}{s}", thousands(n as u64))
 }
 
-/// Formats a count without a thousands separator, as in `1234 writes`.
-pub(crate) fn count_plain(n: usize, one: &str) -> String {
-    let s = if n == 1 { "" } else { "s" };
-    format!("{n} {one}{s}")
-}
-
 /// Formats `1234567` as `1,234,567`.
 pub(crate) fn thousands(n: u64) -> String {
     let digits: Vec<char> = n.to_string().chars().collect();
@@ -157,11 +152,6 @@ pub(crate) fn url(path: &str) -> String {
 /// Decodes the plus signs and percent escapes of a query. Invalid escapes stay as they are.
 pub(crate) fn from_url(text: &str) -> String {
     percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
-}
-
-/// Formats a JSON value for people: strings without their quotes.
-pub(crate) fn plain(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Joins items as in `a, b and c`.
