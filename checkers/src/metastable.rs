@@ -89,15 +89,14 @@ impl Load {
 
 /// Checks whether an operation succeeded, or failed in a way that reveals what the database holds.
 pub fn is_answered(op: &OpView<'_>) -> bool {
-    let label = || op.complete?.error_label()?.as_str();
     op.outcome == EventType::Ok
-        || op.outcome == EventType::Fail && label() == Some("precondition-failed")
+        || op.outcome == EventType::Fail && op.error_label() == Some("precondition-failed")
 }
 
 /// Checks whether an operation failed without showing whether the system served it.
 pub(crate) fn is_unclear(op: &OpView<'_>) -> bool {
     let is_outage = |label: String| OUTAGES.iter().any(|ending| label.ends_with(ending));
-    let label = || op.complete?.error_label()?.as_str().map(str::to_lowercase);
+    let label = || op.error_label().map(str::to_lowercase);
     op.outcome == EventType::Fail && !is_answered(op) && !label().is_some_and(is_outage)
 }
 

@@ -131,8 +131,7 @@ fn may_be_answer(op: &OpView<'_>) -> bool {
 
 /// Returns whether an operation failed because of another one, as happens in a healthy database.
 fn is_abort(op: &OpView<'_>) -> bool {
-    let label =
-        op.complete.and_then(|end| end.error_label()?.as_str()).unwrap_or_default().to_lowercase();
+    let label = op.error_label().unwrap_or_default().to_lowercase();
     let words = ["conflict", "deadlock", "serialization", "precondition-failed"];
     let is_named = |word: &&str| label.starts_with(word) || label.ends_with(word);
     op.outcome == EventType::Fail && words.iter().any(is_named)

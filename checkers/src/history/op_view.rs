@@ -102,6 +102,11 @@ impl<'a> OpView<'a> {
         self.output().filter(|it| is_read || !it.is_null()).or(steps).unwrap_or(self.input())
     }
 
+    /// Returns the [label](EventView::error_label) of the error, if it is text.
+    pub(crate) fn error_label(&self) -> Option<&'a str> {
+        self.complete?.error_label()?.as_str()
+    }
+
     /// Returns the result, if the operation is known to have happened.
     #[inline]
     pub fn output(&self) -> Option<&'a Value> {

@@ -186,7 +186,7 @@ impl<'a> Queue<'a> {
 
     fn dequeue(&mut self, op: OpView<'a>, value: Option<&'a Value>) {
         match (op.outcome, value) {
-            (EventType::Fail, _) if is_empty(&op) => self.empty.push(op),
+            (EventType::Fail, _) if op.error_label() == Some("empty") => self.empty.push(op),
             (EventType::Fail, _) => self.failed_dequeues.add(&op),
             (_, Some(value)) => self.deliver(op, value),
             (EventType::Ok, None) => self.empty.push(op),
@@ -398,9 +398,4 @@ impl Holders {
 /// Returns the event that completed an operation.
 fn end(op: &OpView<'_>) -> OpIndex {
     op.end().unwrap_or(OpIndex::NEVER)
-}
-
-/// Returns whether an operation failed because the queue was empty.
-fn is_empty(op: &OpView<'_>) -> bool {
-    op.complete.and_then(EventView::error_label).and_then(Value::as_str) == Some("empty")
 }

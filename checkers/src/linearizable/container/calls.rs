@@ -1,6 +1,6 @@
 //! Compact operations of one container: items are numbers, and times are ranks of events.
 
-use crate::history::{EventType, EventView, OpView};
+use crate::history::{EventType, OpView};
 use crate::linearizable::by_model::{
     ModelCalls, interval, malformed_input, malformed_output, unsupported,
 };
@@ -133,7 +133,8 @@ fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>
             Some(if takes { Action::Take(item) } else { Action::Peek(item) })
         }
         (EventType::Ok, _) => Some(Action::Empty),
-        (EventType::Fail, _) => found_empty(op).then_some(Action::Empty),
+        // A failure because the container was empty is an observation, unlike other failures.
+        (EventType::Fail, _) => (op.error_label() == Some("empty")).then_some(Action::Empty),
         _ => takes.then_some(Action::TakeUnknown),
     })
 }
@@ -171,12 +172,6 @@ fn sort<'a>(items: &[&'a Value], calls: &mut [ContainerCall]) -> Vec<&'a Value> 
         }
     }
     order.into_iter().map(|item| items[item as usize]).collect()
-}
-
-/// Returns whether a take failed because the container was empty. This is an observation, unlike
-/// other failures.
-fn found_empty(op: &OpView<'_>) -> bool {
-    op.complete.and_then(EventView::error_label).and_then(Value::as_str) == Some("empty")
 }
 
 /// Returns the position of an operation whose result was never added, and may mean "no item", as -1

@@ -139,7 +139,7 @@ fn refused<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action
 pub fn refusal<'a>(op: &OpView<'a>) -> Option<Option<&'a Value>> {
     const REASON: &str = "precondition-failed";
     let items = op.complete?.error().and_then(Value::as_list).unwrap_or_default();
-    let reason = op.complete?.error_label().and_then(Value::as_str);
+    let reason = op.error_label();
     // A text or a map is a message, unless the register holds such values.
     let arguments = op.input().as_list().unwrap_or_default();
     let words = |value: &Value| value.as_str().map(|text| text.split_whitespace().take(2).count());
