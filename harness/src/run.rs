@@ -121,7 +121,7 @@ impl Run {
         results::VerdictFile::of(&verdict, &plan, &folder).write(&plan)?;
 
         // The report reads these files, so that `quorate report` can make it again.
-        let messages = report::choose_messages(messages, &history, &verdict, messages::WRITTEN_MAX);
+        let messages = report::choose_messages(messages, &history, &verdict);
         results::write_lines(&folder.join(file::MESSAGES), &messages)?;
         if !links.is_empty() {
             results::write_lines(&folder.join(file::LINKS), &links)?;

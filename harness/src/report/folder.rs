@@ -3,7 +3,7 @@
 use super::anomalies::spans;
 use super::{Sources, log_lines, render, saga};
 use crate::plan::Plan;
-use crate::run::messages::{self, Message};
+use crate::run::messages::{self, Message, WRITTEN_MAX};
 use crate::run::results::{self, Began, file};
 use anyhow::{Context, Result};
 use quorate_checkers::history::History;
@@ -35,20 +35,15 @@ pub fn write(folder: &Path, plan: &Plan, history: &History, verdict: &Verdict) -
     results::write_text(&folder.join(file::REPORT), &page)
 }
 
-/// Returns the messages worth storing, at most `most`: first those around the anomalies, then
-/// those about orders (if the history has any), then the newest.
-pub fn choose_messages(
-    messages: Vec<Message>,
-    history: &History,
-    verdict: &Verdict,
-    most: usize,
-) -> Vec<Message> {
+/// Returns the messages worth storing, at most [`WRITTEN_MAX`]: first those around the anomalies,
+/// then those about orders (if the history has any), then the newest.
+pub fn choose_messages(all: Vec<Message>, history: &History, verdict: &Verdict) -> Vec<Message> {
     let spans = spans(history, verdict);
     let is_near = |message: &Message| {
         spans.iter().any(|(begin, end)| message.sent <= *end && message.end() >= *begin)
     };
     let orders = saga::ids(history);
-    messages::choose(messages, most, |message| {
+    messages::choose(all, WRITTEN_MAX, |message| {
         if is_near(message) { 0 } else { 1 + saga::rank(message, &orders) }
     })
 }
