@@ -42,6 +42,18 @@ impl UnknownName {
     }
 }
 
+/// Returns the first of `all` that has this name. `what` is their kind, for the error.
+pub fn find_named<T>(
+    what: &str,
+    name: &str,
+    all: impl Iterator<Item = T>,
+    name_of: fn(&T) -> &'static str,
+) -> Result<T, UnknownName> {
+    let mut known = Vec::new();
+    let found = all.inspect(|it| known.push(name_of(it))).find(|it| name_of(it) == name);
+    found.ok_or_else(|| UnknownName::new(what, name, known))
+}
+
 /// One line: the unknown name, the nearest valid name, and all valid names.
 impl fmt::Display for UnknownName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -10,7 +10,7 @@ use crate::caller::Policy;
 use crate::chunks::{self, Chunks};
 use crate::events::{self, EventsNode};
 use crate::eventual::{self, Eventual};
-use crate::names::UnknownName;
+use crate::names::{UnknownName, find_named};
 use crate::node::{Config, Node};
 use crate::paxos::{self, PaxosKv};
 use crate::queue::{self, QueueNode};
@@ -305,9 +305,7 @@ pub const STORM: Target = Target::new::<ServiceNode, Discards>(TargetInfo {
 
 /// Finds the target called `name`.
 pub fn find(name: &str) -> Result<&'static Target, UnknownName> {
-    TARGETS.iter().find(|target| target.info.name == name).ok_or_else(|| {
-        UnknownName::new("target", name, TARGETS.iter().map(|target| target.info.name))
-    })
+    find_named("target", name, TARGETS.iter(), |target| target.info.name)
 }
 
 impl Target {

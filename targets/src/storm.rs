@@ -10,7 +10,7 @@ pub mod service;
 
 pub use options::Options;
 
-use crate::names::UnknownName;
+use crate::names::{UnknownName, find_named};
 use std::collections::BTreeMap;
 
 /// The fault with which a storm begins.
@@ -95,9 +95,7 @@ pub const SCENARIOS: &[Scenario] = &[
 
 /// Finds the scenario called `name`.
 pub fn find(name: &str) -> Result<&'static Scenario, UnknownName> {
-    let known = SCENARIOS.iter().map(|scenario| scenario.name);
-    let found = SCENARIOS.iter().find(|scenario| scenario.name == name);
-    found.ok_or_else(|| UnknownName::new("scenario", name, known))
+    find_named("scenario", name, SCENARIOS.iter(), |scenario| scenario.name)
 }
 
 /// Parses options of the form `K=V K=V`, and adds the `given` ones, which take precedence.

@@ -12,7 +12,7 @@ use quorate_checkers::checker;
 use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::Model;
 use quorate_checkers::transactions::Workload as Transactions;
-use quorate_targets::names::UnknownName;
+use quorate_targets::names::{UnknownName, find_named};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::BTreeMap;
@@ -334,7 +334,5 @@ pub fn uses_all_data(name: &str, options: &BTreeMap<String, String>) -> bool {
 
 /// Finds the workload called `name`.
 pub fn find(name: &str) -> Result<&'static Entry, UnknownName> {
-    let known = WORKLOADS.iter().map(|entry| entry.name);
-    let found = WORKLOADS.iter().find(|entry| entry.name == name);
-    found.ok_or_else(|| UnknownName::new("workload", name, known))
+    find_named("workload", name, WORKLOADS.iter(), |entry| entry.name)
 }

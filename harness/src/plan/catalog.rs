@@ -13,7 +13,7 @@ use crate::world::external::schemes;
 use crate::world::remote::count_nodes;
 use anyhow::Result;
 use quorate_targets::bugs::{self, Bug};
-use quorate_targets::names::UnknownName;
+use quorate_targets::names::{UnknownName, find_named};
 use quorate_targets::node::{Config, NodeId};
 use quorate_targets::registry;
 use quorate_workloads::registry as workloads;
@@ -226,9 +226,7 @@ pub fn targets() -> impl Iterator<Item = Target> {
 
 /// Finds the target called `name`.
 pub fn target(name: &str) -> Result<Target, UnknownName> {
-    targets()
-        .find(|target| target.name == name)
-        .ok_or_else(|| UnknownName::new("target", name, targets().map(|target| target.name)))
+    find_named("target", name, targets(), |target| target.name)
 }
 
 /// Returns the number of nodes of a target. A default of 0 means that it has none.
@@ -279,9 +277,8 @@ impl Target {
 
     /// Finds the workload called `name`, if this target supports it.
     pub fn workload(&self, name: &str) -> Result<&'static str, UnknownName> {
-        self.workloads.iter().find(|known| **known == name).copied().ok_or_else(|| {
-            UnknownName::new("workload", name, self.workloads.iter().copied()).owned_by(self.name)
-        })
+        let found = find_named("workload", name, self.workloads.iter().copied(), |known| *known);
+        found.map_err(|unknown| unknown.owned_by(self.name))
     }
 
     /// Returns the bugs of this target.
@@ -291,9 +288,8 @@ impl Target {
 
     /// Finds the bug called `name`, if this target has it.
     pub fn bug(&self, name: &str) -> Result<Bug, UnknownName> {
-        self.bugs().find(|entry| entry.name == name).map(|entry| entry.bug).ok_or_else(|| {
-            UnknownName::new("bug", name, self.bugs().map(|entry| entry.name)).owned_by(self.name)
-        })
+        let found = find_named("bug", name, self.bugs(), |entry| entry.name);
+        found.map(|entry| entry.bug).map_err(|unknown| unknown.owned_by(self.name))
     }
 
     /// Finds the bugs that a user named.

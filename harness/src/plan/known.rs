@@ -1,7 +1,7 @@
 //! Real databases that Quorate can start: the folders of `databases/`, built into the binary.
 
 use crate::world::external::file::{FileError, TargetFile};
-use quorate_targets::names::UnknownName;
+use quorate_targets::names::{UnknownName, find_named};
 use std::path::Path;
 
 /// A real database that Quorate can start if it is installed.
@@ -20,8 +20,7 @@ pub static ALL: &[KnownDatabase] = include!(concat!(env!("OUT_DIR"), "/databases
 
 /// Finds the database called `name`.
 pub fn find(name: &str) -> Result<&'static KnownDatabase, UnknownName> {
-    let unknown = || UnknownName::new("database", name, ALL.iter().map(|known| known.name));
-    ALL.iter().find(|known| known.name == name).ok_or_else(unknown)
+    find_named("database", name, ALL.iter(), |known| known.name)
 }
 
 impl KnownDatabase {

@@ -13,7 +13,7 @@ use crate::{errln, outln};
 use anyhow::{Context, Result};
 use clap::Parser;
 use quorate_checkers::verdict::{Valid, Verdict};
-use quorate_targets::names::UnknownName;
+use quorate_targets::names::find_named;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use table::{Goal, LEVELS, Level};
@@ -46,9 +46,7 @@ pub(super) fn main(args: &Args) -> Result<ExitCode> {
         list();
         return Ok(ExitCode::SUCCESS);
     };
-    let level = LEVELS.iter().find(|level| level.name == name);
-    let known = LEVELS.iter().map(|level| level.name);
-    let level = level.ok_or_else(|| usage_error_from(UnknownName::new("level", name, known)))?;
+    let level = find_named("level", name, LEVELS.iter(), |it| it.name).map_err(usage_error_from)?;
     if let Some(program) = &args.bin {
         return test_level(level, program, args);
     }

@@ -11,7 +11,7 @@ use crate::secret;
 use crate::text;
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::{Result, ensure};
-use quorate_targets::names::UnknownName;
+use quorate_targets::names::find_named;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_workloads::registry::{self, Entry};
@@ -81,10 +81,8 @@ pub(super) fn of(args: &Test) -> Result<Run> {
 
 fn workload(name: &str) -> Result<&'static Entry> {
     let known = |entry: &&Entry| entry.api == registry::MAELSTROM || SHARED.contains(&entry.name);
-    let mut all = registry::WORKLOADS.iter().filter(known);
-    all.clone().find(|entry| entry.name == name).ok_or_else(|| {
-        usage_error_from(UnknownName::new("workload", name, all.by_ref().map(|entry| entry.name)))
-    })
+    let all = registry::WORKLOADS.iter().filter(known);
+    find_named("workload", name, all, |entry| entry.name).map_err(usage_error_from)
 }
 
 /// Returns the options of the workload. `groups` is half the number of clients per node.

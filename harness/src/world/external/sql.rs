@@ -28,7 +28,7 @@ use dialect::{Dialect, Driver, SqlError};
 use futures_util::future::BoxFuture;
 use quorate_checkers::models::{Family, Model};
 use quorate_targets::api::{self, Response, kv, store, txn};
-use quorate_targets::names::UnknownName;
+use quorate_targets::names::{UnknownName, find_named};
 use quorate_targets::node::Status;
 use quorate_workloads::registry::Entry;
 use quorate_workloads::workload::Check;
@@ -91,8 +91,7 @@ impl Level {
 pub(super) fn level(query: &str) -> Result<Level, UnknownName> {
     let named = query.split('&').find_map(|pair| pair.strip_prefix("isolation="));
     let Some(name) = named else { return Ok(Level::Serializable) };
-    let unknown = || UnknownName::new("isolation level", name, Level::ALL.map(Level::name));
-    Level::ALL.into_iter().find(|level| level.name() == name).ok_or_else(unknown)
+    find_named("isolation level", name, Level::ALL.into_iter(), |level| level.name())
 }
 
 /// Returns the model that a workload is checked against at an isolation level; `None` if that
