@@ -179,7 +179,7 @@ fn arrow(
     let hue = scene.kinds.class(request_kind(&message.kind));
     let is_cause = scene.causes.iter().any(|it| it.kind.message() == Some(message.number));
     let mark = if is_cause { " marked" } else { "" };
-    let class = format!("msg {hue} {}{mark}", message.fate.name());
+    let class = format!("msg {hue} {}{mark}", message.fate);
     let label = label_place(&message.kind, (x + (x2 - x) * 0.5, from + (y2 - from) * 0.5), taken);
     html! {
         g class=(class) {

@@ -30,25 +30,21 @@ pub enum Fate {
 }
 
 impl Fate {
-    /// Returns the name.
-    pub fn name(self) -> &'static str {
-        match self {
-            Fate::Delivered => "delivered",
-            Fate::Lost => "lost",
-            Fate::Cut => "cut",
-            Fate::Dropped => "dropped",
-            Fate::Open => "open",
-        }
-    }
-
     /// Describes a fate for people.
     pub fn describe(self) -> &'static str {
         match self {
             Fate::Delivered => "arrived",
             Fate::Cut => "cut off",
             Fate::Open => "did not arrive",
-            Fate::Lost | Fate::Dropped => self.name(),
+            Fate::Lost => "lost",
+            Fate::Dropped => "dropped",
         }
+    }
+}
+
+impl fmt::Display for Fate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        serde::Serialize::serialize(self, f)
     }
 }
 
