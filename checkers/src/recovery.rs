@@ -33,6 +33,9 @@ pub const NO_FINAL_PHASE: &str = "not checked: the history does not say when fau
 /// so the database never got it. If the error has another label, its text begins with this one.
 pub const CLIENT_NOT_READY: &str = "client-not-ready";
 
+/// The label of errors of operations whose response does not fit their request.
+pub const UNEXPECTED: &str = "protocol";
+
 /// The nemesis event of a database that may be unable to recover without a person, as its
 /// documentation says. The value describes what this person must do.
 pub const MANUAL_RECOVERY: &str = "manual-recovery";
@@ -62,10 +65,10 @@ pub fn check(history: &History) -> CheckerReport {
     }
     let (unclear, unanswered): (Vec<_>, Vec<_>) =
         unanswered.into_iter().partition(|it| it.is_unclear);
-    if unanswered.is_empty() && dead.is_empty() && !unclear.is_empty() {
-        return CheckerReport::unknown(
-            "the final requests failed, which may be an answer".to_owned(),
-        );
+    if let Some(request) = unclear.first().filter(|_| unanswered.is_empty() && dead.is_empty()) {
+        let error = last_error(history, request).map(|it| format!(": {it:.200}"));
+        let why = "the final requests failed, which may be an answer".to_owned();
+        return CheckerReport::unknown(why + &error.unwrap_or_default());
     }
     // Outside a run, which repeats each request until its time is up, only the tries after the last
     // answer of a node count. So do single tries of several requests.
@@ -155,7 +158,8 @@ struct Request<'a> {
     tries: usize,
     /// The invocations of the tries for which a client was ready.
     sent: Vec<OpIndex>,
-    /// Whether a try failed. Other tools also record answers so, such as that of an empty queue.
+    /// Whether a try failed, but may have got an answer: an [`UNEXPECTED`] one, or, as other tools
+    /// record it, that a queue is empty.
     is_unclear: bool,
     /// Whether a try has no completion.
     is_open: bool,
@@ -190,7 +194,7 @@ fn unanswered_requests<'a>(
         let new = Request { node, last, ..Request::default() };
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
-        request.is_unclear |= !is_run && may_be_answer(&op);
+        request.is_unclear |= !is_run && may_be_answer(&op) || op.error_label() == Some(UNEXPECTED);
         request.is_open |= op.complete.is_none();
         request.sent.extend((is_sent(&op) && (has_ended || op.complete.is_some())).then_some(last));
     }
@@ -243,7 +247,7 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
         others => format!("{} and {last}", others.join(", ")),
     };
     let had_faults = history.nemesis().any(|event| !final_phase::is_phase(event));
-    let error = history.op_at(first.last).and_then(|op| op.complete?.error_line());
+    let error = last_error(history, first);
     let error = error.map(|error| format!(" Its last error: {error:.200}")).unwrap_or_default();
     let explanation = format!(
         "{}, {names} did not answer. {} of the final requests failed, the first{} \
@@ -256,6 +260,10 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
     );
     let ops = unanswered.iter().take(LISTED_MAX).map(|request| request.last).collect();
     Some(Anomaly::of(CHECKER, "unavailable-after-heal", explanation, ops))
+}
+
+fn last_error<'a>(history: &'a History, request: &Request<'_>) -> Option<&'a str> {
+    history.op_at(request.last)?.complete?.error_line()
 }
 
 fn death(event: EventView<'_>) -> Anomaly {
@@ -283,6 +291,7 @@ mod tests {
             (&[refused, refused][..], Valid::False),
             (&[refused], Valid::Unknown),
             (&[refused, r#"["precondition-failed",1]"#], Valid::True),
+            (&[refused, r#"["protocol","done"]"#], Valid::Unknown),
             (&[unready, unready], Valid::Unknown),
             (&[refused, unready], Valid::Unknown),
             (&[refused, r#"["refused","client-not-ready: 5 s"]"#], Valid::Unknown),

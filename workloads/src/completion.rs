@@ -16,6 +16,7 @@
 
 use crate::generator::Invocation;
 use quorate_checkers::history::EventType;
+use quorate_checkers::recovery::UNEXPECTED;
 use quorate_checkers::value::Value;
 use quorate_targets::api::Outcome;
 
@@ -82,5 +83,5 @@ pub(crate) fn unanswered(sent: &Invocation, uncertain: EventType, outcome: Outco
 
 /// Returns the completion for a response that does not fit its request.
 pub(crate) fn mismatch(sent: &Invocation, uncertain: EventType) -> Completion {
-    failed(sent, uncertain, "protocol", "the response does not match the request")
+    failed(sent, uncertain, UNEXPECTED, "the response does not match the request")
 }
