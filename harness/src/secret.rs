@@ -183,7 +183,7 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     let closes = |url: &str| before.ends_with(if url.ends_with('\\') { "\\\"" } else { "\"" });
     let url = url.match_indices('"').map(|it| &url[..it.0]).find(|it| closes(it)).unwrap_or(url);
     // For NATS, a name without a password is a token. For `redis-cli`, it is the password.
-    if ["nats://", "redis://"].iter().any(|scheme| text[..begin].ends_with(scheme))
+    if ["nats://", "redis://", "rediss://"].iter().any(|scheme| text[..begin].ends_with(scheme))
         && std::env::var_os(VARIABLE).is_none()
         && let Some((token, _)) = url.split_once('@').filter(|(token, _)| !token.contains(':'))
     {
@@ -285,7 +285,7 @@ mod tests {
             ("http://h?api_key=a&key=1 --api-key b", "http://h?api_key=*&key=1 --api-key *"),
             ("redis://:a b@h \"redis://:c d@h\"", "redis://:*@h \"redis://:*@h\""),
             (r#"x://:a"b@h "x://:c\"d@h" "x://h:1" @"#, r#"x://:*@h "x://:*@h" "x://h:1" @"#),
-            ("redis://p@h:1", "redis://*@h:1"),
+            ("redis://p@h:1 rediss://p@h", "redis://*@h:1 rediss://*@h"),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),

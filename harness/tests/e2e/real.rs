@@ -74,6 +74,11 @@ fn nats_runs_on_a_single_node() {
     let Some(bench) = bench_with(&["nats-server"]) else { return };
     let args = ["-n", "1", "--target-opt", "replicas=1", "--nemesis", "none", "-t", "2"];
     assert_valid_run(&bench, "nats", &args);
+    for option in ["txn=1", "subscribe=1"] {
+        let run = ["run", "nats", "-w", "log", "--workload-opt", option];
+        let ran = bench.quorate(&[&run[..], &args].concat());
+        assert!(ran.stderr.contains("without `subscribe` and `txn`"), "{}", ran.stderr);
+    }
 }
 
 /// A restart takes half a minute on a busy machine, so no node is killed here.

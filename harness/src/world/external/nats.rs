@@ -132,8 +132,7 @@ impl Client {
                     _ => Ok(log::Response::Polled { key, messages }),
                 }
             }
-            // Groups of consumers, and transactions.
-            _ => Err(CallError::unsupported()),
+            _ => Err(CallError::ClientBug("NATS runs `log` without `subscribe` and `txn`".into())),
         }
     }
 
