@@ -33,6 +33,7 @@ pub fn of(history: &History, plan: Option<&Plan>) -> Vec<String> {
         });
     }
     remarks.extend(plan.and_then(rarer_faults));
+    remarks.extend(plan.and_then(few_clients));
     remarks
         .extend(plan.filter(|plan| checks_only_success(plan)).map(|_| NOTHING_CHECKED.to_owned()));
     remarks
@@ -57,6 +58,14 @@ pub fn restarts(plan: &Plan, folder: &Path) -> Option<String> {
 /// The remark on a run whose only claim is that operations succeed.
 const NOTHING_CHECKED: &str = "the target does not guarantee what this workload checks, so only its \
                                availability was checked";
+
+/// Returns a remark if some nodes of a user's system had no client of their own.
+fn few_clients(plan: &Plan) -> Option<String> {
+    let is_users =
+        matches!(plan.subject_kind(), SubjectKind::External(_) | SubjectKind::Maelstrom(_));
+    let remark = "with fewer clients than nodes, the load may have missed some nodes; use -c 1n";
+    (is_users && plan.concurrency < usize::from(plan.nodes)).then(|| remark.to_owned())
+}
 
 /// Returns a remark if the faults of a very long run were further apart than requested.
 fn rarer_faults(plan: &Plan) -> Option<String> {

@@ -11,6 +11,8 @@ use std::path::Path;
 use std::process::Command;
 use tempfile::TempDir;
 
+const ALWAYS_OK: &str = r#"while read -r line; do echo '{"type":"ok","value":null}'; done"#;
+
 /// Runs a client for a second. Returns the folder, the exit code and stderr.
 fn run(script: &str) -> (TempDir, Option<i32>, String) {
     run_with(script, "", "-t 1s")
@@ -263,18 +265,17 @@ fn a_target_file_limits_its_number_of_nodes() {
 
 #[test]
 fn a_node_without_a_client_must_serve_before_the_run() {
-    let script = r#"while read -r line; do echo '{"type":"ok","value":null}'; done"#;
     let lines = "nodes = 2\nnode.n2.client = 'no-such-client'";
-    let (_folder, _, stderr) = run_with(script, lines, "-c 1 -t 1s");
+    let (_folder, _, stderr) = run_with(ALWAYS_OK, lines, "-c 1 -t 1s");
     assert!(stderr.contains("the client of n2 completed no operation"), "{stderr}");
 }
 
 /// One client of `postgres-replica`, for example, reads the replica only in the final phase.
 #[test]
 fn a_run_warns_of_nodes_without_a_client() {
-    for (options, warns) in [("-c 1", true), ("-c 2", false), ("-c 1 --quiet", false)] {
-        let (_folder, _, stderr) = run_with("", "nodes = 2\nsetup = 'exit 1'", options);
-        assert_eq!(stderr.contains("fewer clients than nodes"), warns, "{stderr}");
+    for (options, warns) in [("-c 1 -t 1s >&2", true), ("-c 2 -t 1s >&2", false)] {
+        let (_folder, _, output) = run_with(ALWAYS_OK, "nodes = 2", options);
+        assert_eq!(output.contains("fewer clients than nodes"), warns, "{output}");
     }
 }
 

@@ -63,9 +63,6 @@ fn complete(
     if let Some(text) = &args.concurrency {
         plan.concurrency = concurrency(text, plan.nodes)?;
     }
-    if file.is_some() && plan.concurrency < usize::from(plan.nodes) && !args.output.quiet {
-        errln!("warning: with fewer clients than nodes, the load may miss some nodes; use -c 1n");
-    }
     plan.rate = args.rate;
     plan.nemesis_min = args.nemesis_min.or(file.as_ref().map(|file| file.min)).unwrap_or_default();
     plan.time_limit = args.time_limit.unwrap_or(defaults::TIME_LIMIT + plan.nemesis_min);
