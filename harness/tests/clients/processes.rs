@@ -267,7 +267,7 @@ fn a_target_file_limits_its_number_of_nodes() {
 fn a_node_without_a_client_must_serve_before_the_run() {
     let lines = "nodes = 2\nnode.n2.client = 'no-such-client'";
     let (_folder, _, stderr) = run_with(ALWAYS_OK, lines, "-c 1 -t 1s");
-    assert!(stderr.contains("the client of n2 completed no operation"), "{stderr}");
+    assert!(stderr.contains("the client of n2 does not work"), "{stderr}");
 }
 
 /// One client of `postgres-replica`, for example, reads the replica only in the final phase.
