@@ -182,10 +182,13 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     // A double quote ends the URL only if it closes the one before it.
     let closes = |url: &str| before.ends_with(if url.ends_with('\\') { "\\\"" } else { "\"" });
     let url = url.match_indices('"').map(|it| &url[..it.0]).find(|it| closes(it)).unwrap_or(url);
+    // The host begins only after the last `@`.
+    let more = |host: &str| Some(host.split(['/', '?']).next()?.rfind('@').map_or(0, |at| at + 1));
     // For NATS, a name without a password is a token. For `redis-cli`, it is the password.
     if ["nats://", "redis://", "rediss://"].iter().any(|scheme| text[..begin].ends_with(scheme))
         && std::env::var_os(VARIABLE).is_none()
-        && let Some((token, _)) = url.split_once('@').filter(|(token, _)| !token.contains(':'))
+        && let Some((first, host)) = url.split_once('@')
+        && let Some(token) = url.get(..first.len() + more(host)?).filter(|it| !it.contains(':'))
     {
         return Some(begin..begin + token.len());
     }
@@ -197,9 +200,8 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     if user.contains('/') || port.is_some_and(|(port, _)| is_port(port)) {
         return None;
     }
-    let more = host.split(['/', '?']).next()?.rfind('@').map_or(0, |at| at + 1);
     let begin = begin + user.len() + 1;
-    Some(begin..begin + first.len() + more)
+    Some(begin..begin + first.len() + more(host)?)
 }
 
 /// Finds the passwords in a text: `://USER:PASSWORD@`, `password=PASSWORD`,
@@ -286,6 +288,7 @@ mod tests {
             ("redis://:a b@h \"redis://:c d@h\"", "redis://:*@h \"redis://:*@h\""),
             (r#"x://:a"b@h "x://:c\"d@h" "x://h:1" @"#, r#"x://:*@h "x://:*@h" "x://h:1" @"#),
             ("redis://p@h:1 rediss://p@h", "redis://*@h:1 rediss://*@h"),
+            ("nats://me@x.org:p@h:1 redis://p@w@h:1", "nats://me@x.org:*@h:1 redis://*@h:1"),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
