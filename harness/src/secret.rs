@@ -29,7 +29,7 @@ static PASSWORDS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 /// The original texts, by the texts that replaced them.
 static HIDDEN: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
 
-/// Replaces all passwords in a URL or a target file.
+/// Replaces all passwords in a URL or a target file. Those that overlap share one variable.
 pub fn hide(text: &str) -> String {
     let found = passwords(text);
     if found.is_empty() {
@@ -37,8 +37,8 @@ pub fn hide(text: &str) -> String {
     }
     let (mut shown, mut at) = (String::new(), 0);
     for range in &found {
-        shown.extend([&text[at..range.start], MARK]);
-        at = range.end;
+        shown.extend(text.get(at..range.start).map(|gap| format!("{gap}{MARK}")));
+        at = range.end.max(at);
         let password = &text[range.clone()];
         locked(&PASSWORDS).extend([password.to_owned(), decode(password)]);
     }
@@ -257,7 +257,7 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         !HARMLESS.contains(&password) && !is_placeholder
     });
     found.sort_by_key(|range| range.start);
-    found.dedup_by(|next, last| next.start < last.end);
+    found.dedup_by_key(|range| range.start); // The user of a URL may be called `token`.
     found
 }
 
@@ -293,6 +293,7 @@ mod tests {
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
             ("{\"password\": \"x\"}", "{\"password\": \"*\"}"),
+            ("x://h:1;password=a@b;c=d x://token:e@h", "x://h:*;c=d x://token:*@h"),
             (r#""db password=\"a b\"""#, r#""db password=\"*\"""#),
         ] {
             let shown = hide(text);
