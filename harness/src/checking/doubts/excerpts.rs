@@ -131,7 +131,7 @@ fn changes_argument(op: &OpView<'_>) -> bool {
 /// Checks whether an invocation that the reader added may have a status in place of its item. The
 /// results of its kind count as items if they repeat the arguments. Without any argument, they must
 /// differ from each other, and another operation must have found one of them. A boolean or `null`
-/// is never an item. If half of the appends extend another result, these may be the whole contents.
+/// is never an item. If most further appends to a key extend another result, they may be contents.
 fn may_lack_item(history: &History) -> bool {
     let done = || history.ops().filter(|op| op.outcome == EventType::Ok);
     let of_rows = linearizable::has_rows(history).then_some("write");
@@ -150,10 +150,10 @@ fn may_lack_item(history: &History) -> bool {
             let items = found.as_items().unwrap_or_default().iter();
             items.chain([found, op.input()]).any(|item| results.contains(&(op.key(), item)))
         };
-        let neighbours = results.iter().zip(results.iter().skip(1));
-        let longer = neighbours.filter(|(old, new)| old.0 == new.0 && extends(new.1, old.1));
+        let pairs = results.iter().zip(results.iter().skip(1)).filter(|(old, new)| old.0 == new.0);
+        let longer = pairs.clone().filter(|(old, new)| extends(new.1, old.1)).count();
         results.len() < cut.len()
-            || f == "append" && 2 * longer.count() >= results.len()
+            || f == "append" && 2 * longer > pairs.count()
             || !done().filter(|op| op.verb() != f).any(finds)
     })
 }
