@@ -63,14 +63,16 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     let transfers = history.ops().filter(|op| op.verb() == "transfer" && op.key().is_none());
     let mut accounts = transfers.flat_map(|op| ["from", "to"].map(|end| op.input().get(end)));
     let keys: BTreeSet<_> = results(history.ops(), "read").filter_map(|it| it.0.key()).collect();
-    let single = read.and_then(|op| op.output()?.get("balance").and(op.key()));
-    if let Some(key) = single.or_else(|| accounts.find_map(|it| keys.get(it?).copied())) {
+    if let Some(key) = accounts.find_map(|it| keys.get(it?)) {
         findings.give_up(format!("the key {key} is an account, but reads must show all accounts"));
     }
+    // A transfer needs two accounts. If they are declared, a read that lacks one shows a loss.
+    let may_select = history.names().contains("transfer")
+        && !history.ops().any(|op| op.verb() == "open" && op.input().get("accounts").is_some());
     let mut reads = 0;
     let banks = history.by_key();
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {
-        let partial = partial_reads(&group);
+        let partial = &partial_reads(&group, false) | &partial_reads(&group, may_select);
         let mut bank = match Bank::of(&group, &rules, &partial) {
             Ok(bank) => Bank { negative: rules.negative.or(bank.negative), ..bank },
             Err(why) => return CheckerReport::unknown(why),
@@ -87,7 +89,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
             let may_be_empty = bank.opened.is_none_or(|opened| op.invoke.index < opened)
                 && !(rules.has_sessions && saw_accounts.contains(&op.process()));
             if partial.contains(&op.position) {
-                findings.undecided(|| "reads name one account, but must show all accounts".into());
+                findings.undecided(|| "reads show one account, but must show all accounts".into());
             } else if check_read(&bank, op, balances, may_be_empty, &mut findings).is_some() {
                 reads += 1;
                 saw_accounts.insert(op.process());
@@ -172,10 +174,10 @@ impl Bank {
     }
 }
 
-/// Returns the positions of the reads with an argument, if the longest of them shows one balance.
-fn partial_reads(group: &KeyGroup<'_>) -> BTreeSet<usize> {
+/// Returns the positions of `all` reads or those with an argument, if the longest has one balance.
+fn partial_reads(group: &KeyGroup<'_>, all: bool) -> BTreeSet<usize> {
     let has_argument = |op: &OpView<'_>| !op.input().is_null() && op.output() != Some(op.input());
-    let reads = || results(group.ops().filter(has_argument), "read");
+    let reads = || results(group.ops().filter(|op| all || has_argument(op)), "read");
     let count = |it: &Value| it.get("balance").map(|_| 1).or_else(|| Some(balances_of(it)?.len()));
     let are_partial = reads().filter_map(|it| count(it.1)).max() == Some(1);
     reads().filter(|_| are_partial).map(|it| it.0.position).collect()
