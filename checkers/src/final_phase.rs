@@ -142,7 +142,9 @@ pub(crate) struct KeyPhase {
 impl KeyPhase {
     /// Finds the final phase of a key. `begin` is the result of [`begin_of_reads`].
     pub(crate) fn of(group: &KeyGroup<'_>, begin: Option<EventView<'_>>) -> KeyPhase {
-        KeyPhase::after(last_change(group.ops()), group, begin)
+        // A crashed change may take effect after its last event: see `late_change`.
+        let changes = group.ops().filter(|op| op.verb() != "read" && op.outcome != EventType::Fail);
+        KeyPhase::after(changes.map(|op| op.end().unwrap_or(op.invoke.index)).max(), group, begin)
     }
 
     /// Finds the final phase of a key that follows this change.
@@ -282,13 +284,6 @@ pub(crate) fn complete(history: &History) -> Option<EventView<'_>> {
 /// Returns whether an operation has the field `final?`.
 pub(crate) fn is_final(op: &OpView<'_>) -> bool {
     op.invoke.has_flag("final?") || op.complete.is_some_and(|event| event.has_flag("final?"))
-}
-
-/// Returns the last event among the operations that may have changed something. A crashed one
-/// may take effect later: see [`late_change`].
-fn last_change<'a>(ops: impl Iterator<Item = OpView<'a>>) -> Option<OpIndex> {
-    let changes = ops.filter(|op| op.verb() != "read" && op.outcome != EventType::Fail);
-    changes.map(|op| op.complete.unwrap_or(op.invoke).index).max()
 }
 
 /// Explains why the last reads are not final: a crashed change, given by its invocation, may have
