@@ -1,6 +1,6 @@
 //! The table of the built-in clients, by the scheme of their URLs.
 
-use super::{etcd, http, sql};
+use super::{etcd, http, sql, template};
 use crate::checking;
 use quorate_targets::names::UnknownName;
 use quorate_workloads::registry;
@@ -125,10 +125,10 @@ pub fn reports_leader(name: &str, url: &str) -> bool {
 pub(super) fn with_ports(client: &str) -> String {
     let known = client.split_inclusive("://").next().and_then(scheme);
     let Some(usual) = known.map(|it| it.port.to_string()) else { return client.to_owned() };
-    let own = client.split_once("{ip}:").and_then(|(_, rest)| rest.split(['/', '?', '&']).next());
+    let own = client.split_once("{ip}:").and_then(|(_, it)| it.split(['/', '?', '&', ',']).next());
+    let port = own.map_or(usual.as_str(), |it| &it[..template::closing(it).unwrap_or(it.len())]);
     ["{ip}", "{first}"].iter().fold(client.to_owned(), |url, address| {
-        let whole = format!("{address}:{}", own.unwrap_or(&usual));
-        let with_port = format!("{address}:");
+        let (with_port, whole) = (format!("{address}:"), format!("{address}:{port}"));
         let parts: Vec<_> = url.split(&with_port).map(|it| it.replace(address, &whole)).collect();
         parts.join(&with_port)
     })

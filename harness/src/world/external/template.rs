@@ -152,7 +152,7 @@ pub(crate) fn is_word(name: &str) -> bool {
 }
 
 /// Returns the position of the closing brace, given the text after the opening one.
-fn closing(text: &str) -> Option<usize> {
+pub(super) fn closing(text: &str) -> Option<usize> {
     let mut open = 0;
     for (at, c) in text.char_indices() {
         match c {

@@ -99,6 +99,9 @@ fn urls_of_nodes_elsewhere_have_ports() {
     for (client, expected) in [
         ("postgres://u@{ip}/db?writes={first}", "postgres://u@{ip}:5432/db?writes={first}:5432"),
         ("mysql://{ip}:7/db?writes={first}", "mysql://{ip}:7/db?writes={first}:7"),
+        ("mysql://{ip}:7{count}?writes={first}", "mysql://{ip}:7{count}?writes={first}:7{count}"),
+        ("postgres://{all:{ip}:7}?writes={first}", "postgres://{all:{ip}:7}?writes={first}:7"),
+        ("postgres://{ip}:7,{peers:{ip}}/db", "postgres://{ip}:7,{peers:{ip}:7}/db"),
         ("redis://{ip}", "redis://{ip}:6379"),
         ("./client {ip} redis://{first}", "./client {ip} redis://{first}"),
     ] {
