@@ -25,18 +25,14 @@ pub(super) struct Block {
 impl Block {
     /// Reserves a free block.
     pub(super) fn take() -> io::Result<Block> {
-        let mut last = io::Error::from(io::ErrorKind::AddrInUse);
-        for _ in 0..TRIES {
+        let attempt = || {
             // Leaves out 127.0 and 127.255, which people use by hand.
             let random = (rand::rng().random_range(1..255), rand::rng().random_range(0..=255));
             let (x, y) = if cfg!(target_os = "linux") { random } else { (0, 0) };
             let guard = SocketAddr::from((Ipv4Addr::new(127, x, y, GUARD.0), GUARD.1));
-            match TcpListener::bind(guard) {
-                Ok(guard) => return Ok(Block { x, y, _guard: guard }),
-                Err(error) => last = error,
-            }
-        }
-        Err(last)
+            TcpListener::bind(guard).map(|guard| Block { x, y, _guard: guard })
+        };
+        (1..TRIES).find_map(|_| attempt().ok()).map_or_else(attempt, Ok)
     }
 
     /// Returns the address of a node.

@@ -52,15 +52,11 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 /// Creates a folder with a random name.
 fn create() -> io::Result<PathBuf> {
     const TRIES: u32 = 100;
-    let mut last = io::Error::from(io::ErrorKind::AlreadyExists);
-    for _ in 0..TRIES {
+    let attempt = || {
         let path = PathBuf::from(format!("/tmp/q{:05x}", rand::rng().random_range(0..1 << 20)));
-        match std::fs::create_dir(&path) {
-            Ok(()) => return Ok(path),
-            Err(error) => last = error,
-        }
-    }
-    Err(last)
+        std::fs::create_dir(&path).map(|()| path)
+    };
+    (1..TRIES).find_map(|_| attempt().ok()).map_or_else(attempt, Ok)
 }
 
 /// Removes a folder in which processes may still create files until they are killed.
