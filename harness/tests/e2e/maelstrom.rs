@@ -197,3 +197,25 @@ fn a_program_that_cannot_be_executed_is_explained() {
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     refused("#!/usr/bin/env python3");
 }
+
+#[test]
+fn passwords_that_a_node_prints_are_hidden() {
+    const NODE: &str = "#!/usr/bin/env python3
+import json, sys
+print(sys.argv[1], file=sys.stderr, flush=True)
+print(sys.argv[1], flush=True)
+for message in map(json.loads, sys.stdin):
+    kind = 'init_ok' if message['body']['type'] == 'init' else 'error'
+    body = {'type': kind, 'code': 11, 'text': sys.argv[1], 'in_reply_to': message['body']['msg_id']}
+    print(json.dumps({'src': message['dest'], 'dest': message['src'], 'body': body}), flush=True)
+";
+    let bench = Bench::new();
+    script(&bench, "node.py", NODE);
+    let test = "maelstrom test -w echo --bin ./node.py --node-count 1 --time-limit 1 --log-stderr \
+                --log-net-send -- --password=hunter22";
+    let ran = end(bench.spawn(&test.split_whitespace().collect::<Vec<_>>()));
+    let history = fs::read_to_string(bench.latest().join("history.jsonl")).unwrap();
+    for text in [ran.stdout, ran.stderr, history] {
+        assert!(text.contains("$QUORATE_PASSWORD") && !text.contains("hunter22"), "{text}");
+    }
+}

@@ -93,7 +93,7 @@ impl Nodes {
         let is_message = move |line: &str| line.is_empty() || network.take(node, line);
         logs::tee(stdout, log(logs::STDOUT)?, is_message);
         logs::tee(stderr, log(logs::STDERR)?, move |line| {
-            errln!("{node}: {line}");
+            errln!("{node}: {}", secret::mask(line));
             false
         });
         Ok(child)

@@ -12,6 +12,7 @@ use super::transmission::Transmission;
 use crate::errln;
 use crate::plan::maelstrom::{Log, Network};
 use crate::run::messages::{Fate, Message};
+use crate::secret;
 use crate::world::WorldEvent;
 use crate::world::network::link_state::{LinkState, Passage};
 use crate::world::network::{self, LinkId, Links};
@@ -256,7 +257,12 @@ impl SimulatedNetwork {
             number
         };
         if let Ok(Ok(answer)) = timeout(limit, answer).await {
-            return answer;
+            // Only the text of an error: masking a result could change the verdict.
+            let mask = |(name, value): &(Value, Value)| match (name.as_str(), value.as_str()) {
+                (Some("text"), Some(text)) => (name.clone(), Value::str(secret::mask(text))),
+                _ => (name.clone(), value.clone()),
+            };
+            return Ok(Value::Map(answer?.as_map().unwrap_or_default().iter().map(mask).collect()));
         }
         let mut state = self.lock();
         if let Some(request) = state.requests.get_mut(&client) {
@@ -285,7 +291,7 @@ impl State {
     fn send(&mut self, envelope: Envelope, now: Nanos) {
         let number = self.journal.sent(&envelope, now);
         if self.options.log.sent {
-            errln!("send {}", envelope.line(number).trim_end());
+            errln!("send {}", secret::mask(&envelope.line(number)).trim_end());
         }
         let link = (envelope.from, envelope.to);
         let transmission = if let (Endpoint::Client(_), _) | (_, Endpoint::Client(_)) = link {
@@ -410,7 +416,7 @@ impl State {
             return;
         }
         if self.options.log.received {
-            errln!("recv {}", String::from_utf8_lossy(&line).trim_end());
+            errln!("recv {}", secret::mask(&String::from_utf8_lossy(&line)).trim_end());
         }
         let inbox = self.inboxes.get(&node);
         let written = inbox.is_some_and(|inbox| inbox.to.try_send(line).is_ok());
@@ -451,7 +457,7 @@ impl State {
         let reported = self.reported.entry(f).or_default();
         *reported += 1;
         if *reported <= REPORTED_MAX {
-            let line = crate::text::cut(line.trim(), LINE_MAX);
+            let line = crate::text::cut(&secret::mask(line.trim()), LINE_MAX);
             let value = protocol::value(&node.to_string(), why, Some(&line));
             // Cannot fail: the receiver lives as long as the run.
             let _ = self.options.events.send(WorldEvent::Noted { f, value });
