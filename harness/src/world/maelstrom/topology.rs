@@ -12,8 +12,7 @@ pub(super) fn message(topology: Topology, members: &[NodeId]) -> Value {
         let others = neighbours(topology, at, members.len());
         (name(at), Value::list(others.into_iter().map(name).collect::<Vec<_>>()))
     });
-    let topology = Value::Map(neighbours.collect());
-    Value::Map([("type".into(), "topology".into()), ("topology".into(), topology)].into())
+    Value::object([("type", "topology".into()), ("topology", Value::Map(neighbours.collect()))])
 }
 
 /// Returns the indices of a node's neighbours among `count` nodes.
