@@ -63,7 +63,8 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     let transfers = history.ops().filter(|op| op.verb() == "transfer" && op.key().is_none());
     let mut accounts = transfers.flat_map(|op| ["from", "to"].map(|end| op.input().get(end)));
     let keys: BTreeSet<_> = results(history.ops(), "read").filter_map(|it| it.0.key()).collect();
-    if let Some(key) = accounts.find_map(|it| keys.get(it?)) {
+    let single = read.and_then(|op| op.output()?.get("balance").and(op.key()));
+    if let Some(key) = single.or_else(|| accounts.find_map(|it| keys.get(it?).copied())) {
         findings.give_up(format!("the key {key} is an account, but reads must show all accounts"));
     }
     // A transfer needs two accounts. If they are declared, a read that lacks one shows a loss.
