@@ -229,7 +229,8 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         let own = file.as_ref().filter(|it| it.starts_nodes()).map_or(plan.nodes, |it| it.nodes);
         if own != plan.nodes && args.options.nodes.is_none() {
             let sizes = format!("{first} ({}) and {} ({own})", plan.nodes, plan.target);
-            return Err(usage_error(format!("{sizes} have different default sizes: set --nodes")));
+            let advice = "set --nodes, or run each alone and compare their folders";
+            return Err(usage_error(format!("{sizes} have different default sizes: {advice}")));
         }
         run_options.seed = Some(plan.seed.0);
         run_options.nemesis_min = Some(plan.nemesis_min);
