@@ -73,7 +73,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     let mut reads = 0;
     let banks = history.by_key();
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {
-        let partial = &partial_reads(&group, false) | &partial_reads(&group, may_select);
+        let partial = partial_reads(&group, may_select);
         let mut bank = match Bank::of(&group, &rules, &partial) {
             Ok(bank) => Bank { negative: rules.negative.or(bank.negative), ..bank },
             Err(why) => return CheckerReport::unknown(why),
@@ -175,13 +175,16 @@ impl Bank {
     }
 }
 
-/// Returns the positions of `all` reads or those with an argument, if the longest has one balance.
-fn partial_reads(group: &KeyGroup<'_>, all: bool) -> BTreeSet<usize> {
+/// Returns the positions of the reads of one account: all if any `may_select`, or else those with
+/// an argument, provided that the longest of them has one balance.
+fn partial_reads(group: &KeyGroup<'_>, may_select: bool) -> BTreeSet<usize> {
     let has_argument = |op: &OpView<'_>| !op.input().is_null() && op.output() != Some(op.input());
-    let reads = || results(group.ops().filter(|op| all || has_argument(op)), "read");
+    let reads = |all: bool| results(group.ops().filter(move |op| all || has_argument(op)), "read");
     let count = |it: &Value| it.get("balance").map(|_| 1).or_else(|| Some(balances_of(it)?.len()));
-    let are_partial = reads().filter_map(|it| count(it.1)).max() == Some(1);
-    reads().filter(|_| are_partial).map(|it| it.0.position).collect()
+    let counts = |all: bool| reads(all).filter_map(move |it| count(it.1));
+    let are_partial = |all: &bool| counts(*all).all(|it| it < 2) && counts(*all).any(|it| it == 1);
+    let all = may_select.then_some(true).into_iter().chain([false]).find(are_partial);
+    all.into_iter().flat_map(reads).map(|it| it.0.position).collect()
 }
 
 /// Returns the total that most reads show, and the first event at which a read had shown balances.
