@@ -1,7 +1,7 @@
 //! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
 use crate::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
-use crate::invariants::{feed, is_log, polled_values};
+use crate::invariants::{feed, is_log, polled_values, put_pairs, watched_values};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
 use crate::verdict::Anomaly;
@@ -81,19 +81,11 @@ pub fn accesses<'a>(
     steps.chain(whole)
 }
 
-/// Returns the pairs in a list.
-fn pairs(list: &Value) -> impl Iterator<Item = (&Value, &Value)> {
-    list.as_list().unwrap_or_default().iter().filter_map(Value::as_pair)
-}
-
 /// Returns what an operation read, took or watched, unless it is a poll.
 fn found(op: OpView<'_>) -> impl Iterator<Item = &Value> {
     let result = op.output().unwrap_or(&Value::Null);
     let reads = accesses(&op, result).filter(|it| it.0 == "r" || ASKS.contains(&it.0));
-    let changes = pairs(result).filter(move |_| op.verb() == "watch");
-    let changes = changes.filter_map(|it| it.1.as_list()).flatten();
-    let watched = changes.filter_map(|change| change.as_list()?.get(1));
-    reads.filter(|it| it.0 != "poll").map(|it| it.2).chain(watched)
+    reads.filter(|it| it.0 != "poll").map(|it| it.2).chain(watched_values(op))
 }
 
 /// Returns the words and numbers in the text of a value.
@@ -110,8 +102,8 @@ fn wrapped_values(history: &History) -> Option<String> {
     let stores = steps.filter(|it| ADDS.contains(&it.0) || matches!(it.0, "w" | "write" | "send"));
     let swaps = history.ops().filter(|op| op.verb() == "cas").map(|op| op.written());
     let has_watches = history.names().contains("watch");
-    let puts = history.ops().filter(|_| has_watches).flat_map(|op| pairs(op.input()));
-    let stored = stores.map(|it| it.2).chain(swaps).chain(puts.map(|it| it.1));
+    let puts = history.ops().filter(|_| has_watches).filter_map(|op| put_pairs(op.input()));
+    let stored = stores.map(|it| it.2).chain(swaps).chain(puts.flatten().map(|it| it.1));
     let stored: BTreeSet<_> = stored.filter(|it| !it.is_null()).collect();
     let may_list = !history.names().contains("cas") && !is_log(history) && !has_watches;
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));

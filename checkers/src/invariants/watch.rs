@@ -186,8 +186,14 @@ pub(super) fn malformed(op: &OpView<'_>, findings: &mut Findings) {
 }
 
 /// Returns the pairs that a put wrote.
-fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
+pub(crate) fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
     value.as_list()?.iter().map(Value::as_pair).collect()
+}
+
+/// Returns the values that an operation reported, if it is a watch.
+pub(crate) fn watched_values(op: OpView<'_>) -> impl Iterator<Item = &Value> {
+    let all = op.output().filter(|_| op.verb() == "watch").and_then(messages);
+    all.into_iter().flatten().flat_map(|it| it.changes).map(|(_, value)| value)
 }
 
 fn messages(value: &Value) -> Option<Vec<Message<'_>>> {
