@@ -93,10 +93,8 @@ pub(crate) fn field<'a>(event: EventView<'a>, name: &str) -> &'a str {
 /// Returns the operations whose reply had the wrong form, each with the reason.
 fn malformed_replies(history: &History) -> impl Iterator<Item = (OpView<'_>, &str)> {
     history.ops().filter(|op| op.outcome != EventType::Ok).filter_map(|op| {
-        let error = op.complete?.error()?.as_list()?;
-        let why = error.get(1).and_then(Value::as_str);
-        let label = error.first().and_then(Value::as_str);
-        (label == Some(MALFORMED_REPLY)).then(|| (op, why.unwrap_or_default()))
+        let why = op.complete?.error()?.as_list()?.get(1).and_then(Value::as_str);
+        (op.error_label() == Some(MALFORMED_REPLY)).then(|| (op, why.unwrap_or_default()))
     })
 }
 

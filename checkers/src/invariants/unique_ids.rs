@@ -11,9 +11,7 @@ use std::collections::BTreeMap;
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("unique-ids").only(history, &["generate"]);
     let mut first: BTreeMap<(Option<&Value>, &Value), OpView<'_>> = BTreeMap::new();
-    let mut generated = 0;
     for (op, id) in results(history.ops(), "generate") {
-        generated += 1;
         // Maelstrom records the whole body of the reply.
         let is_body =
             matches!(id.get("type").and_then(Value::as_str), Some("generate_ok" | "error"));
@@ -28,7 +26,7 @@ pub fn check(history: &History) -> CheckerReport {
             });
         }
     }
-    findings.report(generated, "no id was generated")
+    findings.report(results(history.ops(), "generate").count(), "no id was generated")
 }
 
 #[cfg(test)]

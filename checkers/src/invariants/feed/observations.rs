@@ -118,13 +118,11 @@ impl<'a> Feed<'a> {
             })?;
         }
         feed.sightings.sort_by_key(|seen| (seen.position, seen.event));
-        for seen in &feed.sightings {
+        for seen in feed.sightings.iter().filter(|seen| seen.is_polled) {
             if let Some(number) = feed.numbers.get(&seen.event) {
                 let append = &mut feed.appends[*number];
-                append.last_poll =
-                    append.last_poll.max(seen.is_polled.then_some(seen.op.invoke.index));
-                append.last_return =
-                    append.last_return.max(seen.op.end().filter(|_| seen.is_polled));
+                append.last_poll = append.last_poll.max(Some(seen.op.invoke.index));
+                append.last_return = append.last_return.max(seen.op.end());
             }
         }
         Ok(feed)
