@@ -133,8 +133,9 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     let may_lack_password = is_running && !url.contains(MARK);
     if url.contains(MARK) {
         let why = || format!("the password of {shown} is missing: set {VARIABLE}");
-        let password = variable.as_deref().ok_or_else(why)?;
-        url = url.replace(MARK, &text::url(password).replace('/', "%2F"));
+        let password = text::url(variable.as_deref().ok_or_else(why)?).replace('/', "%2F");
+        url = url.replace(MARK, &password);
+        locked(&PASSWORDS).insert(password);
     }
     // PostgreSQL allows several hosts, each with a port. For `Url`, they must look like one name.
     let hosts = url.split(['/', '?']).nth(2).and_then(|it| it.rsplit('@').next());

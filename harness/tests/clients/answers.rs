@@ -45,6 +45,17 @@ async fn passwords_in_the_errors_of_servers_are_masked() {
     }
 }
 
+#[test]
+fn a_password_is_masked_with_the_escapes_that_it_has_in_the_url() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = serve(|_| ("401 Who", "not a%2Bb%2F%3D"));
+    let mut run = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    run.arg("run").arg(format!("http://{server}?token=$QUORATE_PASSWORD"));
+    let ran = run.env(secret::VARIABLE, "a+b/=").current_dir(&folder).output().unwrap();
+    let error = String::from_utf8(ran.stderr).unwrap();
+    assert!(error.contains("not $QUORATE_PASSWORD"), "{error}");
+}
+
 /// Returns the error of a run at two nodes that always give this answer.
 fn error_of_run(answer: (&'static str, &'static str)) -> String {
     let folder = tempfile::tempdir().unwrap();
