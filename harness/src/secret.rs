@@ -165,7 +165,8 @@ pub fn split(url: &Url) -> (String, Option<String>) {
     (shown.into(), url.password().map(decode))
 }
 
-fn is_secret(name: &str) -> bool {
+/// Checks whether an option, a parameter or a variable with this name contains a password.
+pub(crate) fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase().replace("_key", "key").replace("-key", "key");
     // A flag such as `--no-password` has no value.
     let is_switch = name.starts_with("--no-") || name.starts_with("--skip-");

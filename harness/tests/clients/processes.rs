@@ -389,6 +389,13 @@ fn commands_are_not_visible_as_arguments() {
 }
 
 #[test]
+fn a_list_of_passwords_is_refused_without_showing_it() {
+    let (_folder, code, stderr) = run_with("", "options.password = ['s3cret', 'b']", "-t 1s");
+    assert_eq!(code, Some(254), "{stderr}");
+    assert!(stderr.contains("`password`") && !stderr.contains("s3cret"), "{stderr}");
+}
+
+#[test]
 fn passwords_that_nodes_and_clients_print_are_masked() {
     let client = r#"read -r first; echo '{"type":"ok","value":null}'; echo "$PASSWORD" >&2
         read -r second; echo '{"type":"fail","error":["login",{"with":"'$PASSWORD'"}]}'

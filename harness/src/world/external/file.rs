@@ -476,7 +476,8 @@ impl Source<'_> {
                 let why = format!("`{name}` cannot be a placeholder: use letters, digits, - and _");
                 return Err(self.error(&span, why));
             }
-            let list = value.get_ref().as_array();
+            // Plans and errors would show a list of passwords.
+            let list = value.get_ref().as_array().filter(|_| !crate::secret::is_secret(name));
             let default = list.and_then(|list| list.first()).unwrap_or(value);
             to.options.insert(name.to_owned(), self.text(name, default)?);
             for choice in list.into_iter().flatten() {
