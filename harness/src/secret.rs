@@ -221,7 +221,7 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         if !is_secret(name) || text[..end].ends_with("$PWD") {
             continue;
         }
-        let rest = text[end..].trim_start_matches(['"', '\'']);
+        let rest = text[end..].trim_start_matches("\\\"").trim_start_matches(['"', '\'']);
         let value = rest.trim_start_matches([' ', '=', ':']);
         let separator = &rest[..rest.len() - value.len()];
         let is_argument = name.starts_with("--") || ["requirepass", "masterauth"].contains(&name);
@@ -295,6 +295,7 @@ mod tests {
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
             ("{\"password\": \"x\"}", "{\"password\": \"*\"}"),
+            (r#""c '{\"token\": \"x\"}'""#, r#""c '{\"token\": \"*\"}'""#),
             ("x://h:1;password=a@b;c=d x://token:e@h", "x://h:*;c=d x://token:*@h"),
             (r#""db password=\"a b\"""#, r#""db password=\"*\"""#),
         ] {
