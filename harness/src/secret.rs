@@ -19,6 +19,8 @@ pub const MARK: &str = "$QUORATE_PASSWORD";
 /// Names of options, parameters and variables that contain a password end like this.
 const NAMES: [&str; 8] =
     ["password", "passwd", "pwd", "secret", "token", "apikey", "requirepass", "masterauth"];
+/// Schemes that begin like this have no `@` in their paths, so it ends a password.
+const DATABASES: [&str; 7] = ["postgres", "mysql", "mariadb", "redis", "nats", "etcd", "amqp"];
 /// These values are no passwords, whatever their name is.
 const HARMLESS: [&str; 4] = ["", "true", "false", MARK];
 /// Shorter passwords are not masked, because they also occur in ordinary words and numbers.
@@ -147,8 +149,10 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     if url.host_str().is_none_or(str::is_empty) {
         return Err(format!("{} has no host", hide(shown)));
     }
-    if url.query_pairs().any(|(name, _)| name.contains('@')) {
-        return Err(format!("{}: in a password, write `?` as %3F", hide(shown)));
+    let is_in_path = url.path().contains('@') && DATABASES.iter().any(|it| shown.starts_with(it));
+    if is_in_path || url.query_pairs().any(|(name, _)| name.contains('@')) {
+        let how = "in a password, write `?` as %3F and `/` as %2F; in a name, `@` as %40";
+        return Err(format!("{}: {how}", hide(shown)));
     }
     if let Some(password) = variable.filter(|_| may_lack_password && url.password().is_none()) {
         // Cannot fail, because the URL has a host.
@@ -194,16 +198,16 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     {
         return Some(begin..begin + token.len());
     }
-    let (user, rest) = url.split("://").next()?.split_once(':')?;
+    let (user, rest) = url.split("://").next()?.split_once(':').filter(|it| !it.0.contains('/'))?;
     let (first, host) = rest.split_once('@')?;
     let is_port = |port: &str| port.parse::<u16>().is_ok() || port.starts_with('{');
     // After a port, `@` may be in the path or in the value of an option.
     let port = first.split_once(['/', '?']).filter(|_| first.contains(['/', '=']));
-    if user.contains('/') || port.is_some_and(|(port, _)| is_port(port)) {
-        return None;
-    }
+    let length = port.is_none_or(|(port, _)| !is_port(port)).then_some(first.len() + more(host)?);
+    let is_database = DATABASES.iter().any(|it| text[before.len()..].starts_with(it));
+    let last = rest.split(['?', ',', ';', '=', ' ']).next()?.rfind('@').filter(|_| is_database);
     let begin = begin + user.len() + 1;
-    Some(begin..begin + first.len() + more(host)?)
+    Some(begin..begin + length.max(last)?)
 }
 
 /// Finds the passwords in a text: `://USER:PASSWORD@`, `password=PASSWORD`,

@@ -2,6 +2,7 @@
 
 use quorate::plan::known;
 use quorate::plan::remote::Site;
+use quorate::secret;
 use quorate::world::external::file::TargetFile;
 use serde_json::{Value, json};
 use std::fs;
@@ -393,6 +394,19 @@ fn a_list_of_passwords_is_refused_without_showing_it() {
     let (_folder, code, stderr) = run_with("", "options.password = ['s3cret', 'b']", "-t 1s");
     assert_eq!(code, Some(254), "{stderr}");
     assert!(stderr.contains("`password`") && !stderr.contains("s3cret"), "{stderr}");
+}
+
+#[test]
+fn a_password_that_looks_like_a_port_and_a_path_is_hidden_and_refused() {
+    for (url, password) in [("postgres://a:*@h/d", "12/pw"), ("mysql://a:*@h:1", "p@x/1")] {
+        let shown = secret::hide(&url.replace('*', password));
+        assert_eq!(shown, url.replace('*', secret::MARK));
+        let error = secret::reveal_url(&shown, true).unwrap_err();
+        assert!(error.contains("`/` as %2F") && !error.contains(password), "{error}");
+    }
+    for text in ["mysql://h:1/d?user=a@b", "redis://h:1/0,ssh:me@h", "docker://h:1/db@sha256:1"] {
+        assert_eq!(secret::hide(text), text);
+    }
 }
 
 #[test]
