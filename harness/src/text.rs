@@ -157,8 +157,7 @@ pub(crate) fn from_url(text: &str) -> String {
 /// Joins items as in `a, b and c`.
 pub(crate) fn list(items: &[String]) -> String {
     match items {
-        [] => String::new(),
-        [one] => one.clone(),
+        [] | [_] => items.concat(),
         [head @ .., last] => format!("{} and {last}", head.join(", ")),
     }
 }

@@ -158,6 +158,7 @@ impl Encoder {
     /// operation.
     fn completion(&mut self, op: &OpView<'_>) -> (u64, u64, u64, u64, u64) {
         let extra = Some(op.invoke.extra()).filter(|extra| !extra.is_empty());
+        let field = |(name, value): &(Name, Value)| (name.to_string(), Json::from(value));
         let extra = extra.map(|extra| Json::Object(extra.iter().map(field).collect()).to_string());
         let extra_flag = if extra.is_some() { flag::EXTRA } else { 0 };
         let Some(event) = op.complete else {
@@ -237,10 +238,6 @@ fn whole(event: EventView<'_>) -> String {
     // Writing to memory cannot fail.
     let _ = jsonl::write(&mut line, [event]);
     String::from_utf8_lossy(line.trim_ascii_end()).into_owned()
-}
-
-fn field((name, value): &(Name, Value)) -> (String, Json) {
-    (name.to_string(), Json::from(value))
 }
 
 pub(super) fn zigzag(n: i64) -> u64 {

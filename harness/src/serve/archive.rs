@@ -30,7 +30,10 @@ pub(super) async fn zip(state: State, UrlPath(path): UrlPath<String>) -> Respons
     let (reader, writer) = tokio::io::duplex(CHUNK);
     let prefix = name.clone();
     let writing = tokio::task::spawn_blocking(move || {
-        write(&folder, &prefix, io::BufWriter::with_capacity(CHUNK, SyncIoBridge::new(writer)))
+        let out = io::BufWriter::with_capacity(CHUNK, SyncIoBridge::new(writer));
+        let mut zip = ZipWriter::new_stream(out);
+        add(&mut zip, &folder, &prefix, 0)?;
+        zip.finish()?.into_inner().flush()
     });
     // An error aborts the download, so that the browser does not take it for complete.
     let end = stream::once(async move { writing.await?.map(|()| Bytes::new()) });
@@ -45,12 +48,6 @@ pub(super) async fn zip(state: State, UrlPath(path): UrlPath<String>) -> Respons
 fn file_name(path: &Path) -> String {
     let plain = |c: char| if c.is_ascii_alphanumeric() || "-.".contains(c) { c } else { '_' };
     path.to_string_lossy().chars().map(plain).collect()
-}
-
-fn write(folder: &Path, prefix: &str, out: impl Write) -> io::Result<()> {
-    let mut zip = ZipWriter::new_stream(out);
-    add(&mut zip, folder, prefix, 0)?;
-    zip.finish()?.into_inner().flush()
 }
 
 /// Adds the content of a folder, sorted by name. Links are omitted.

@@ -55,16 +55,12 @@ pub(super) fn try_each(
 
 /// Returns the plan without a message, or without a fault and its healing.
 fn without(plan: &Plan, cause: &Cause) -> Plan {
-    let mut plan = plan.clone();
-    match cause.kind {
-        CauseKind::Fault { action } => {
-            let pair = nemesis::pairs(&plan.schedule).into_iter().find(|pair| pair[0] == action);
-            for place in pair.into_iter().flatten().rev() {
-                plan.schedule.remove(place);
-            }
+    let mut plan = Plan { omitted_message: cause.kind.message(), ..plan.clone() };
+    if let CauseKind::Fault { action } = cause.kind {
+        let pair = nemesis::pairs(&plan.schedule).into_iter().find(|pair| pair[0] == action);
+        for place in pair.into_iter().flatten().rev() {
+            plan.schedule.remove(place);
         }
-        CauseKind::Received { message, .. } => plan.omitted_message = Some(message),
-        _ => {}
     }
     plan
 }
