@@ -395,6 +395,10 @@ impl Source<'_> {
                 _ => return Err(self.error(&key.span(), UnknownName::new("key", name, KEYS))),
             }
         }
+        if let Some(max) = table.get("max_nodes").filter(|_| file.max_nodes < Some(file.nodes)) {
+            let why = "`max_nodes` is less than `nodes`; raise it if the nodes share their data";
+            return Err(self.error(&max.span(), why));
+        }
         file.check_nodes(file.nodes).map_err(|why| self.error(&(0..0), why))?;
         Ok(file)
     }

@@ -75,6 +75,7 @@ fn errors_name_the_place_and_the_fix() {
         ("client = 'c'\nstart = 's'\n[node.n1]\nstart = '{dta}'", "4:10", ["{dta}", "`{data}`"]),
         ("client = 'c'\nnodes = 99", "2:9", ["whole number", "25"]),
         ("client = 'c'\nnodes = '3'", "2:9", ["whole number", "25"]),
+        ("client = 'c'\nnodes = 3\nmax_nodes = 1", "3:13", ["less than `nodes`", "raise it"]),
         ("client = 7", "1:10", ["`client`", "text in quotes"]),
         ("client = 'c'\ntimeout = 0", "2:11", ["`timeout`", "seconds"]),
         ("client = 'c'\nrecovery = 7200", "2:12", ["`recovery`", "up to 3600"]),
