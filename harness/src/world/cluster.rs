@@ -342,6 +342,12 @@ impl Cluster {
     }
 }
 
+/// Returns whether Ctrl-C ended a process that had not yet left the process group of the harness.
+/// No crash looks like this: bundled nodes handle the signal, and supervisors exit with a code.
+pub(super) fn was_interrupted(ended: &str) -> bool {
+    ended.starts_with("signal: 2 (SIGINT)")
+}
+
 /// Returns the folder of a node in a run folder.
 pub(crate) fn node_folder(run: &Path, node: NodeId) -> PathBuf {
     run.join("nodes").join(node.to_string())

@@ -5,7 +5,7 @@ use crate::plan::nemesis::{
 };
 use crate::usage::with_sources;
 use crate::world::WorldEvent;
-use crate::world::cluster::{ActionResult, Cluster, ClusterError, UnexpectedExit};
+use crate::world::cluster::{ActionResult, Cluster, ClusterError, UnexpectedExit, was_interrupted};
 use crate::world::network::Links;
 use crate::world::remote::Faults;
 use crate::world::statuses::{self, StatusSource};
@@ -109,7 +109,8 @@ impl Injector {
 
     fn report(&self, UnexpectedExit { node, reason }: UnexpectedExit) {
         self.cluster.handle_exit(node);
-        let _ = self.events.send(WorldEvent::NodeDied { node, reason });
+        let crash = (!was_interrupted(&reason)).then_some(WorldEvent::NodeDied { node, reason });
+        let _ = self.events.send(crash.unwrap_or(WorldEvent::Interrupted));
     }
 
     fn remote(&mut self) -> Option<&mut Faults> {

@@ -17,7 +17,7 @@ mod transmission;
 use crate::plan::Plan;
 use crate::plan::maelstrom::{INIT_MAX, Maelstrom};
 use crate::sync::locked;
-use crate::world::cluster::{Cluster, ClusterError, preflight};
+use crate::world::cluster::{Cluster, ClusterError, preflight, was_interrupted};
 use crate::world::network::Links;
 use crate::world::processes::{NodeKind, Processes, StartError};
 use crate::world::statuses::StatusSource;
@@ -62,6 +62,9 @@ pub(super) fn start(plan: Maelstrom, run: &Plan, folder: &Path) -> Result<Proces
             let ready = |node: &_| (*node, Status { ready: true, ..Status::default() });
             locked(&world.statuses).extend(cluster.members().iter().map(ready));
             world.control(cluster, exit_events, Arc::new(StatusSource::Unavailable));
+        }
+        Err(ClusterError::Ended { ended, .. }) if was_interrupted(&ended) => {
+            return Err(StartError::Interrupted);
         }
         Err(error) => {
             // Earlier events would only repeat the reason.

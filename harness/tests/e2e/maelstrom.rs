@@ -183,6 +183,19 @@ def serve(answer=lambda body: {'type': 'echo_ok', 'echo': body['echo']}, times=1
     expect_nothing_left(&bench);
 }
 
+/// Ctrl-C also reaches a supervisor that is just starting. Here its node sends the signal.
+#[test]
+fn a_node_that_ctrl_c_ends_has_not_crashed() {
+    const INIT: &str = r#"read -r init
+echo '{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}'
+read -r request"#;
+    let bench = Bench::new();
+    for (name, before) in [("early.sh", ""), ("late.sh", INIT)] {
+        let text = format!("#!/bin/sh\n{before}\nkill -INT $PPID\nread -r never\n");
+        run(&bench, "echo", &script(&bench, name, &text), "--node-count 1").expect(2);
+    }
+}
+
 #[test]
 fn a_program_that_cannot_be_executed_is_explained() {
     let bench = Bench::new();
