@@ -28,10 +28,10 @@ use quorate_targets::client::AddressBook;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::BTreeMap;
+use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, mem};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::Instant;
 
@@ -156,12 +156,6 @@ pub struct Cluster {
     launch: Arc<dyn Launch>,
     exits: UnboundedSender<UnexpectedExit>,
     nodes: BTreeMap<NodeId, Member>,
-}
-
-impl fmt::Debug for Cluster {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cluster").field("members", &self.members()).finish_non_exhaustive()
-    }
 }
 
 struct Member {

@@ -165,8 +165,9 @@ fn start(
         }
     }
     let client = builtin::Client::of(deployment, &members, keys.as_ref());
+    let leader_command = deployment.file().commands(1).leader;
     let source = Arc::new(match client.map_err(StartError::FirstOperation)? {
-        Some(client) if !deployment.reports_leader() => StatusSource::built_in(client, plan),
+        Some(client) if leader_command.is_none() => StatusSource::built_in(client, plan),
         _ => StatusSource::Commands(deployment.clone()),
     });
     world.threads.runtime.spawn(statuses::poll(world.statuses.clone(), source.clone(), members));

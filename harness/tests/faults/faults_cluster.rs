@@ -43,7 +43,7 @@ async fn error_of(bad: &str, ready_max: Duration) -> String {
     let folder = tempfile::tempdir().unwrap();
     let script = format!("if [ \"$2\" = n3 ]; then\n{bad}\nfi\n{GOOD}");
     let setup = Setup { ready_max, ..setup(folder.path(), &script, "/bin/sh") };
-    let error = start(setup).await.expect_err("n3 is bad");
+    let error = start(setup).await.map(drop).expect_err("n3 is bad");
     wait_gone(folder.path().to_str().unwrap());
     error.to_string()
 }
@@ -74,7 +74,7 @@ async fn a_node_that_is_another_is_refused() {
 #[tokio::test]
 async fn a_program_that_is_not_there_is_named() {
     let folder = tempfile::tempdir().unwrap();
-    let error = start(setup(folder.path(), GOOD, "/nowhere/quorate")).await.unwrap_err();
+    let error = start(setup(folder.path(), GOOD, "/nowhere/quorate")).await.map(drop).unwrap_err();
     assert!(error.to_string().contains("/nowhere/quorate"), "{error}");
 }
 

@@ -16,13 +16,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Before SIGKILL, all processes are stopped, so that none can start another that would escape.
 pub(crate) fn signal(root: Pid, signal: Signal) -> Result<(), Errno> {
     match signal {
-        Signal::SIGSTOP => stop(root),
-        Signal::SIGKILL => {
-            stop(root)?;
-            send(&descendants(root), signal)
-        }
-        _ => send(&descendants(root), signal),
+        Signal::SIGSTOP => return stop(root),
+        Signal::SIGKILL => stop(root)?,
+        _ => {}
     }
+    send(&descendants(root), signal)
 }
 
 /// Stops all descendants. Repeats until there are no new ones, because processes may start others

@@ -119,14 +119,13 @@ impl Client {
 
     /// Sends a request to a node and waits for the outcome. Fails if the client is at fault.
     pub async fn ask(&mut self, node: NodeId, request: Request) -> Result<Outcome, String> {
-        let error = match self.try_ask(node, request).await {
-            Ok(response) => return Ok(Outcome::Answered(response)),
-            Err(error) => error,
-        };
-        match error {
-            CallError::Refused(_) | CallError::Permanent(_) => Ok(Outcome::Refused(error.into())),
-            CallError::Unknown(_) => Ok(Outcome::Unknown(error.into())),
-            CallError::ClientBug(_) => Err(error.into()),
+        match self.try_ask(node, request).await {
+            Ok(response) => Ok(Outcome::Answered(response)),
+            Err(error @ CallError::Unknown(_)) => Ok(Outcome::Unknown(error.into())),
+            Err(error @ CallError::ClientBug(_)) => Err(error.into()),
+            Err(error @ (CallError::Refused(_) | CallError::Permanent(_))) => {
+                Ok(Outcome::Refused(error.into()))
+            }
         }
     }
 

@@ -108,12 +108,10 @@ impl Disk {
     /// Syncs everything that was written until now.
     pub(in crate::world) fn sync(&self) -> io::Result<()> {
         match self {
-            Disk::Image(image) => image.sync(),
-            Disk::Folder(folder) => {
-                folder.sync();
-                Ok(())
-            }
+            Disk::Image(image) => image.sync()?,
+            Disk::Folder(folder) => folder.sync(),
         }
+        Ok(())
     }
 
     /// Cuts the power and restores it. The node must be dead.

@@ -63,11 +63,6 @@ impl CommandResult {
 }
 
 impl Deployment {
-    /// Returns whether the target file has a `leader` command.
-    pub fn reports_leader(&self) -> bool {
-        self.commands(self.0.members[0]).leader.is_some()
-    }
-
     /// Asks `node` whether it leads; `None` if there is no `leader` command or it did not answer.
     pub async fn status(&self, node: NodeId) -> Option<Status> {
         let template = self.commands(node).leader?;
