@@ -12,12 +12,13 @@ use crate::checking::compare::{Comparison, page, text};
 use crate::checking::{Deadline, load};
 use crate::outln;
 use crate::plan::Plan;
-use crate::plan::catalog;
+use crate::plan::catalog::{self, TargetChoice::External};
 use crate::plan::duration;
 use crate::plan::script::Script;
 use crate::run::{FinishedRun, Run, machine};
 use crate::secret;
 use crate::terminal::{interrupt, out, output};
+use crate::text::count;
 use crate::world::Leftovers;
 use crate::world::external::{file::TargetFile, template};
 use crate::world::processes::StartError;
@@ -223,20 +224,29 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         machine::keep_network();
     }
     let mut run_options = args.options.clone();
-    let (mut plans, mut options, mut first) = (Vec::new(), BTreeMap::new(), String::new());
+    let (mut plans, mut options) = (Vec::new(), BTreeMap::new());
+    let mut first: Option<(String, u16)> = None;
     for configuration in configurations {
-        let (plan, file) = plan(args, &run_options, configuration)?;
-        let own = file.as_ref().filter(|it| it.starts_nodes()).map_or(plan.nodes, |it| it.nodes);
-        if own != plan.nodes && args.options.nodes.is_none() {
-            let sizes = format!("{first} ({}) and {} ({own})", plan.nodes, plan.target);
-            let advice = "set --nodes, or run each alone and compare their folders";
+        let target = &configuration.target;
+        // Before its plan, whose errors would blame a size that the user has not chosen.
+        if let Some((first, nodes)) = &first
+            && let External(own) = catalog::target_choice(target, &mut BTreeMap::new())?
+            && own.file.starts_nodes()
+            && own.file.nodes != *nodes
+        {
+            let [one, other] = [*nodes, own.file.nodes].map(|it| count(usize::from(it), "node"));
+            let sizes = format!("{first} ({one}) and {} ({other})", own.name);
+            // A single server cannot grow, and a cluster of one node has no replicas.
+            let resize = if own.file.nodes.min(*nodes) > 1 { "set --nodes, or " } else { "" };
+            let advice = format!("{resize}run each alone and compare their folders");
             return Err(usage_error(format!("{sizes} have different default sizes: {advice}")));
         }
+        let (plan, file) = plan(args, &run_options, configuration)?;
         run_options.seed = Some(plan.seed.0);
         run_options.nemesis_min = Some(plan.nemesis_min);
         run_options.workload = Some(plan.workload.clone());
         if plan.has_nodes() && run_options.nodes.is_none() {
-            first.clone_from(&plan.target);
+            first = Some((plan.target.clone(), plan.nodes));
             run_options.nodes = Some(plans::Nodes::Count(plan.nodes));
         }
         options.extend(plan.workload_options.clone());

@@ -241,9 +241,12 @@ fn targets_do_not_get_a_size_that_they_are_not_made_for() {
     for (line, why) in [
         ("run redis --nodes 3", "redis starts a single server"),
         ("run mine.toml --nodes 3", "mine.toml starts a single server"),
-        ("compare --targets raft-kv,postgres", "postgres starts a single server"),
+        ("compare --targets raft-kv,postgres -n 5", "postgres starts a single server"),
+        ("compare --targets raft-kv,postgres", "raft-kv (5 nodes) and postgres (1 node) have"),
+        ("compare --targets postgres-replica,postgres", "default sizes: run each alone"),
         ("compare --targets postgres,postgres-replica -w append", "different default sizes"),
-        ("compare --targets raft-kv,etcd", "raft-kv (5) and etcd (3) have different"),
+        ("compare --targets raft-kv,etcd", "raft-kv (5 nodes) and etcd (3 nodes) have different"),
+        ("compare --targets raft-kv,etcd", "default sizes: set --nodes, or run each alone"),
     ] {
         let args: Vec<&str> = line.split(' ').chain(["--nemesis", "none"]).collect();
         let output = quorate(bench.path(), &args);
