@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 /// If no larger share of the operations succeeds after the first fault, the run has tested nothing.
 const ANSWERED_MIN: f64 = 0.01;
 /// With fewer reads or changes than this, all reads may find the same by chance.
-const SUCCESSES_MIN: usize = 20;
+pub(super) const SUCCESSES_MIN: usize = 20;
 
 /// Reports "unknown" for runs that were interrupted or whose faults had no effect.
 pub(super) static RUN: Checker = Checker {

@@ -372,6 +372,24 @@ fn a_run_that_ends_early_does_not_shorten_the_load_of_the_next_target() {
     assert_eq!(row.matches(" no (").count(), 2, "{text}");
 }
 
+/// Compares simulated targets, and returns the text.
+fn simulate(args: &str) -> String {
+    let bench = tempfile::tempdir().unwrap();
+    let args = format!("compare --sim -q --targets {args}");
+    expect(&quorate(bench.path(), &args.split(' ').collect::<Vec<_>>()), 0)
+}
+
+#[test]
+fn runs_that_tested_little_have_a_warning() {
+    for (args, why) in [
+        ("raft-kv -w append -r 1 -t 2s --seed 1", "the run tested little"),
+        ("raft-kv -w bank -t 1s --seed 1 --workload-opt total=0", "no `transfer`"),
+    ] {
+        let text = simulate(args);
+        assert!(text.lines().any(|it| it.contains("warning") && it.contains(why)), "{text}");
+    }
+}
+
 /// Compares simulated targets in short runs without faults, which must show no anomalies.
 fn expect_no_anomalies(args: &str) {
     let bench = tempfile::tempdir().unwrap();

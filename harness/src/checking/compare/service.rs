@@ -15,6 +15,7 @@
 //! other, not clients from nodes, and clients try other nodes. So a consistent system may still
 //! answer most operations; the shares show how many.
 
+use crate::checking::run::SUCCESSES_MIN;
 use crate::checking::share::{Share, began_in, certain_faults, faults_end, is_answered, ms, share};
 use crate::run::FinishedRun;
 use quorate_checkers::history::{EventType, History, OpView};
@@ -31,6 +32,8 @@ const PAUSE_FACTOR: u64 = 20;
 /// A node is available under a partition if it answers at least this share of what it answers
 /// otherwise.
 const AVAILABLE_SHARE: f64 = 0.9;
+/// The warning about a valid run with few answers.
+const FEW_ANSWERS: &str = "the run tested little; raise --rate or --time-limit";
 
 /// The effect of one fault on the service.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -75,6 +78,8 @@ pub struct Service {
     pub outages: Vec<Outage>,
     /// `PC/EC`, `PA/EL`, ...; `None` without partitions.
     pub pacelc: Option<String>,
+    /// Why the run may have missed anomalies.
+    pub warning: Option<String>,
 }
 
 /// What a view costs in lag, and gives in latency.
@@ -125,6 +130,11 @@ impl Service {
                 windows_ms: windows_without_answers(&answers, window.begin, window.end, pause),
             })
             .collect();
+        let warning = match (run.verdict.valid, ops().filter(is_answered).count()) {
+            (Valid::Unknown, _) => run.verdict.why.as_deref().map(crate::text::visible),
+            (Valid::True, ..SUCCESSES_MIN) => Some(FEW_ANSWERS.to_owned()),
+            _ => None,
+        };
         Service {
             outside_faults: share(ops().filter(|op| !began_in(&windows, op))),
             during_faults: share(ops().filter(|op| began_in(&windows, op))),
@@ -138,6 +148,7 @@ impl Service {
             views: Views::of(history),
             outages,
             pacelc: worst_node.map(|worst| pacelc_letters(worst, consistent, fault_free)),
+            warning,
         }
     }
 

@@ -119,7 +119,7 @@ fn print_service(name: &str, service: &Service, style: Style) {
     }
 }
 
-/// Returns the shares to show, with their names. Partitions have their own if there were any.
+/// Returns the shares and the warning, with their names. Partitions, if any, have their own shares.
 pub(super) fn shares(service: &Service) -> Vec<(&'static str, String)> {
     let mut shares = vec![
         ("outside faults", &service.outside_faults),
@@ -130,7 +130,8 @@ pub(super) fn shares(service: &Service) -> Vec<(&'static str, String)> {
         shares.push(("during partitions", &service.during_partitions));
     }
     let shares = shares.into_iter().map(|(what, share)| (what, share_words(share)));
-    shares.chain(service.describe_worst_node().map(|words| ("worst node", words))).collect()
+    let worst = service.describe_worst_node().map(|words| ("worst node", words));
+    shares.chain(worst).chain(service.warning.clone().map(|why| ("warning", why))).collect()
 }
 
 /// Formats a share: `98.2 % of 4012 operations answered, p50 1.2 ms, p99 30.4 ms`.
