@@ -317,9 +317,15 @@ fn plan(
 /// passes the workload's own check if no model applies.
 fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column, Valid)> {
     ensure!(!interrupt::is_requested(), StartError::Interrupted);
+    let file = run.subject.file().cloned();
     let mut done = args.options.output.run(run)?;
     // The next run starts before this one is dropped.
     done.leftovers = Leftovers::default();
+    // Recorded operations do not retry a preparation that fails, such as the `open` of a bank.
+    let own = Run::new(Plan { script: None, ..done.plan.clone() }, file)?;
+    if done.plan.script.is_some() && !own.workload.is_prepared(done.history.events()) {
+        return carry_out(args, own, name);
+    }
     let (source, deadline) = (done.folder.display().to_string(), Deadline::after(args.timeout));
     let column = Column::within(name, source, done.history.clone(), deadline);
     let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);

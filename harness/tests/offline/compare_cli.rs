@@ -390,6 +390,12 @@ fn runs_that_tested_little_have_a_warning() {
     }
 }
 
+#[test]
+fn a_target_that_aborts_the_recorded_opening_of_a_bank_is_still_tested() {
+    let text = simulate("raft-kv,shards -w bank -r 100 -t 3 --seed 2 --nemesis none");
+    assert!(!text.contains("warning"), "{text}");
+}
+
 /// Compares simulated targets in short runs without faults, which must show no anomalies.
 fn expect_no_anomalies(args: &str) {
     let bench = tempfile::tempdir().unwrap();
