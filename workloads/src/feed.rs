@@ -37,16 +37,10 @@ pub(crate) const FEED: &str = "f0";
 /// The number of threads that poll. Each of them adds all events to the history once more.
 const READERS: usize = 3;
 
-/// The feed workload.
-#[derive(Debug)]
-struct Feed {
-    load: Load,
-    nodes: Vec<NodeId>,
-}
-
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    let load = Load {
+    Ok(Box::new(Feed {
+        nodes: nodes.to_vec(),
         streams: options.number(&STREAMS, 1, 100_000)? as usize,
         has_versions: options.switch(&VERSIONS)?,
         has_views: options.switch(&VIEWS)?,
@@ -58,13 +52,12 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
         newest: 0,
         positions: [0; READERS],
         versions: BTreeMap::new(),
-    };
-    Ok(Box::new(Feed { load, nodes: nodes.to_vec() }))
+    }))
 }
 
 impl Workload for Feed {
     fn main(&mut self) -> Box<dyn Generator> {
-        self.load.clone().boxed()
+        self.clone().boxed()
     }
 
     fn finale(&mut self, main: Events<'_>) -> FinalPhase {
@@ -81,7 +74,7 @@ impl Workload for Feed {
             Box::new(ReadAll { node: *node, after: 0, missing: missing.clone() }) as Box<dyn Task>
         };
         // The views come first, so that the polls return all events that they include.
-        let views = self.nodes.iter().filter(|_| self.load.has_views).map(view).collect();
+        let views = self.nodes.iter().filter(|_| self.has_views).map(view).collect();
         FinalPhase::new(vec![views, self.nodes.iter().map(read).collect()])
     }
 
@@ -180,9 +173,10 @@ fn polled(result: &Value) -> impl Iterator<Item = (i64, i64)> {
     entries.filter_map(|entry| Some((entry.first()?.as_int()?, entry.get(1)?.as_int()?)))
 }
 
-/// The generator of the main phase, which never ends.
+/// The feed workload. A copy of it generates the main phase, which never ends.
 #[derive(Clone, Debug)]
-struct Load {
+struct Feed {
+    nodes: Vec<NodeId>,
     streams: usize,
     has_versions: bool,
     has_views: bool,
@@ -199,7 +193,7 @@ struct Load {
     versions: BTreeMap<Value, i64>,
 }
 
-impl Load {
+impl Feed {
     fn append(&mut self) -> Invocation {
         self.appended += 1;
         let stream = Value::from(format!("s{}", self.rng.random_range(0..self.streams)));
@@ -211,7 +205,7 @@ impl Load {
     }
 }
 
-impl Generator for Load {
+impl Generator for Feed {
     fn next(&mut self, _: &Context<'_>, allowed: &[usize]) -> Next {
         let readers = &allowed[..allowed.partition_point(|thread| *thread < READERS)];
         if !readers.is_empty() && self.rng.random_ratio(1, 3) {

@@ -34,27 +34,19 @@ const WRITES: OptionSpec = OptionSpec::new("writes", "10", "number of writes whi
 /// The options of this workload.
 pub const OPTIONS: &[OptionSpec] = &[LOCKS, LEASE, WRITES];
 
-/// The lock workload.
-#[derive(Debug)]
-struct Lock {
-    load: Load,
-    lease_ms: u64,
-    nodes: Vec<NodeId>,
-}
-
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
     let locks = (0..options.number(&LOCKS, 1, 10_000)?).collect();
     let lease_ms = 1000 * options.number(&LEASE, 1, 86_400)?;
     let writes = options.number(&WRITES, 1, 10_000)?;
     let (rng, turn) = (seed.stream("lock"), RoundRobin::default());
-    let load = Load { locks, writes, rng, turn, holds: 0, failures: 0, next: Vec::new() };
-    Ok(Box::new(Lock { load, lease_ms, nodes: nodes.to_vec() }))
+    let (nodes, next) = (nodes.to_vec(), Vec::new());
+    Ok(Box::new(Lock { lease_ms, nodes, locks, writes, rng, turn, holds: 0, failures: 0, next }))
 }
 
 impl Workload for Lock {
     fn main(&mut self) -> Box<dyn Generator> {
-        self.load.clone().boxed()
+        self.clone().boxed()
     }
 
     fn can_be_replayed(&self) -> bool {
@@ -105,9 +97,11 @@ enum Step {
     Release(Invocation),
 }
 
-/// The generator of the main phase, which never ends.
+/// The lock workload. A copy of it generates the main phase, which never ends.
 #[derive(Clone, Debug)]
-struct Load {
+struct Lock {
+    lease_ms: u64,
+    nodes: Vec<NodeId>,
     /// The numbers of the locks in use.
     locks: Vec<u64>,
     writes: u64,
@@ -121,7 +115,7 @@ struct Load {
     next: Vec<Step>,
 }
 
-impl Load {
+impl Lock {
     /// Replaces a lock with a new one, unless a client holds it.
     fn replace(&mut self, key: Option<&Value>) {
         let is_held = self.next.iter().any(|step| match step {
@@ -139,7 +133,7 @@ fn name(lock: u64) -> Value {
     Value::str(format!("l{lock}"))
 }
 
-impl Generator for Load {
+impl Generator for Lock {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         self.next.resize(context.threads.len(), Step::Acquire);
         let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };

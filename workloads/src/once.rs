@@ -31,23 +31,16 @@ const ATTEMPTS_MAX: u8 = 4;
 /// One new request in this many is followed by a copy of one from the middle of the run so far.
 const LATE_ONE_IN: usize = 16;
 
-/// The once workload.
-#[derive(Debug)]
-struct Once {
-    seed: Seed,
-    nodes: Vec<NodeId>,
-}
-
 /// Creates the workload for these nodes.
 pub(crate) fn workload(seed: Seed, nodes: &[NodeId]) -> Box<dyn Workload> {
-    Box::new(Once { seed, nodes: nodes.to_vec() })
+    let (rng, turn) = (seed.stream("once"), RoundRobin::default());
+    let (due, waiting, open) = (VecDeque::new(), VecDeque::new(), BTreeMap::new());
+    Box::new(Once { nodes: nodes.to_vec(), rng, turn, requests: Vec::new(), due, waiting, open })
 }
 
 impl Workload for Once {
     fn main(&mut self) -> Box<dyn Generator> {
-        let (rng, turn) = (self.seed.stream("once"), RoundRobin::default());
-        let (due, waiting) = (VecDeque::new(), VecDeque::new());
-        Load { rng, turn, requests: Vec::new(), due, waiting, open: BTreeMap::new() }.boxed()
+        self.clone().boxed()
     }
 
     fn finale(&mut self, main: Events<'_>) -> FinalPhase {
@@ -80,8 +73,10 @@ impl Workload for Once {
     }
 }
 
-/// The generator of the main phase, which never ends.
-struct Load {
+/// The once workload. A copy of it generates the main phase, which never ends.
+#[derive(Clone, Debug)]
+struct Once {
+    nodes: Vec<NodeId>,
     rng: ChaCha8Rng,
     turn: RoundRobin,
     requests: Vec<Attempts>,
@@ -94,6 +89,7 @@ struct Load {
 }
 
 /// How often a request is sent.
+#[derive(Clone, Debug)]
 struct Attempts {
     /// The attempts that were sent or are due.
     scheduled: u8,
@@ -101,7 +97,7 @@ struct Attempts {
     planned: u8,
 }
 
-impl Generator for Load {
+impl Generator for Once {
     fn next(&mut self, _: &Context<'_>, allowed: &[usize]) -> Next {
         let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
         let request = self.due.pop_front().unwrap_or_else(|| {

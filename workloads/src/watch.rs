@@ -50,13 +50,6 @@ const LAST_LOOKS: u32 = 10;
 /// The distance between the newest revision and an older or future one at which a watch restarts.
 const FAR: i64 = 20;
 
-/// The watch workload.
-#[derive(Debug)]
-struct Watch {
-    load: Load,
-    nodes: Vec<NodeId>,
-}
-
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
     let watchers = match options.text(&WATCHERS) {
@@ -65,13 +58,13 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
     };
     let progress = options.choice(&PROGRESS, [("true", true), ("false", false)])?;
     let (rng, turn, watches) = (seed.stream("watch"), RoundRobin::default(), Vec::new());
-    let load = Load { watchers, progress, rng, turn, written: 0, newest: 0, watches };
-    Ok(Box::new(Watch { load, nodes: nodes.to_vec() }))
+    let nodes = nodes.to_vec();
+    Ok(Box::new(Watch { nodes, watchers, progress, rng, turn, written: 0, newest: 0, watches }))
 }
 
 impl Workload for Watch {
     fn main(&mut self) -> Box<dyn Generator> {
-        self.load.clone().boxed()
+        self.clone().boxed()
     }
 
     fn can_be_replayed(&self) -> bool {
@@ -105,7 +98,7 @@ impl Workload for Watch {
             watch::Request::Put { root, pairs }
         } else {
             let from = invocation.value.as_int().map(|from| from.max(0) as u64);
-            watch::Request::Watch { root, from, progress: self.load.progress }
+            watch::Request::Watch { root, from, progress: self.progress }
         })
     }
 
@@ -133,9 +126,10 @@ fn message(message: watch::Message) -> Value {
     Value::list([Value::Int(message.revision as i64), Value::list(changes)])
 }
 
-/// The generator of the main phase, which never ends.
+/// The watch workload. A copy of it generates the main phase, which never ends.
 #[derive(Clone, Debug)]
-struct Load {
+struct Watch {
+    nodes: Vec<NodeId>,
     /// The most threads that watch. They are the first ones.
     watchers: usize,
     progress: bool,
@@ -159,7 +153,7 @@ enum State {
     Silent(u32),
 }
 
-impl Load {
+impl Watch {
     fn put(&mut self) -> Invocation {
         self.written += 1;
         let first = self.rng.random_range(0..KEYS);
@@ -192,7 +186,7 @@ impl Load {
     }
 }
 
-impl Generator for Load {
+impl Generator for Watch {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         let watchers = self.watchers.min(context.threads.len() / 2).max(1);
         self.watches.resize(watchers, State::Ended(0));
