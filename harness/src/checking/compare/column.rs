@@ -15,7 +15,7 @@ use quorate_checkers::final_phase;
 use quorate_checkers::history::History;
 use quorate_checkers::invariants::is_log;
 use quorate_checkers::linearizable::{self, ModelKind, Staleness};
-use quorate_checkers::models::{DecidedBy, Family, Model, deduce};
+use quorate_checkers::models::{Boundary, DecidedBy, Family, Model, deduce};
 use quorate_checkers::session;
 use quorate_checkers::transactions::Table;
 use quorate_checkers::verdict::{Anomaly, Valid};
@@ -109,12 +109,15 @@ impl Column {
             }
             (versions, time)
         });
+        let family = family.unwrap_or(Family::Registers);
+        let is = |model: Model, valid: Valid| cells.get(&model).is_some_and(|it| it.valid == valid);
+        let weakest = Boundary::of(family, |model| is(model, Valid::False)).weakest_violated;
         Column {
             name,
             source,
             operations: history.operations().len(),
-            strongest: strongest(&cells),
-            evidence: evidence(&cells, &anomalies, history),
+            strongest: Boundary::of(family, |model| !is(model, Valid::True)).strongest,
+            evidence: evidence(&weakest, &anomalies, history),
             cells,
             staleness,
             service: None,
@@ -369,31 +372,16 @@ fn decide(history: &History, models: &[Model], options: &linearizable::Options<'
     (cells, results.into_iter().filter_map(|it| Some((it.model, it.anomaly?))).collect())
 }
 
-/// Returns the satisfied models that no stronger satisfied model implies.
-fn strongest(cells: &BTreeMap<Model, Cell>) -> Vec<Model> {
-    let satisfied: Vec<Model> = models(cells, Valid::True);
-    let top =
-        |model: &&Model| !satisfied.iter().any(|other| other != *model && other.implies(**model));
-    satisfied.iter().filter(top).copied().collect()
-}
-
 fn models(cells: &BTreeMap<Model, Cell>, valid: Valid) -> Vec<Model> {
     let wanted = cells.iter().filter(|(_, cell)| cell.valid == valid);
     wanted.map(|(model, _)| *model).collect()
 }
 
-/// Returns the evidence for each violated model that implies no other violated one.
-fn evidence(
-    cells: &BTreeMap<Model, Cell>,
-    anomalies: &BTreeMap<Model, Anomaly>,
-    history: &History,
-) -> Vec<Evidence> {
-    let failing = models(cells, Valid::False);
-    let weakest =
-        |model: &&Model| !failing.iter().any(|other| other != *model && model.implies(*other));
+/// Returns the evidence for each of these violated models.
+fn evidence(models: &[Model], all: &BTreeMap<Model, Anomaly>, history: &History) -> Vec<Evidence> {
     let note = LazyCell::new(|| checking::spelling::number_as_text(history));
-    let shown = failing.iter().filter(weakest).filter_map(|model| {
-        let mut anomaly = anomalies.get(model)?.clone();
+    let shown = models.iter().filter_map(|model| {
+        let mut anomaly = all.get(model)?.clone();
         if let Some(note) = &*note {
             let text = anomaly.explanation.trim_end_matches('.');
             anomaly.explanation = format!("{text}. Note that {note}.");
