@@ -18,6 +18,7 @@ pub use session::Database;
 pub use show::{page, text, transcripts};
 pub use stress::{StressResult, stress};
 
+use crate::world::external::sql;
 use anyhow::Result;
 use serde::Serialize;
 
@@ -66,19 +67,19 @@ pub fn anomalies() -> Vec<String> {
 pub async fn table(database: &Database, report: impl Fn(&str)) -> Result<Table> {
     let scripts = script::all();
     let mut levels = Vec::new();
-    for name in session::LEVELS {
-        report(name);
+    for name in sql::Level::ALL.map(sql::Level::words) {
+        report(&name);
         let mut anomalies = Vec::new();
         for scripts in scripts.chunk_by(|one, next| one.anomaly == next.anomaly) {
             let mut results = Vec::new();
             for script in scripts {
-                results.push(play::play(database, name, script).await?);
+                results.push(play::play(database, &name, script).await?);
             }
             let (anomaly, name) = (scripts[0].anomaly.clone(), scripts[0].name.clone());
             let happened = results.iter().filter(|result| result.happened).count();
             anomalies.push(Cell { anomaly, name, happened, scripts: results });
         }
-        levels.push(Level { name: name.to_owned(), anomalies, random: None });
+        levels.push(Level { name, anomalies, random: None });
     }
     Ok(Table { database: database.version.clone(), levels })
 }

@@ -10,7 +10,7 @@ use crate::usage::usage_error;
 use crate::world::external::sql::dialect::SqlError;
 use anyhow::{Context, Result};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -64,9 +64,6 @@ struct Execution<'a> {
     sessions: BTreeMap<usize, Arc<Session>>,
     /// The waiting steps by session, each with its index in `results`.
     waiting: BTreeMap<usize, (&'a Step, usize, Answer)>,
-    /// Sessions whose transaction failed. Their other steps are skipped, because some databases
-    /// would still execute them.
-    failed: BTreeSet<usize>,
     /// The result of each step that was started.
     results: Vec<StatementResult>,
 }
@@ -83,7 +80,6 @@ pub(super) async fn play(
         level,
         sessions: BTreeMap::new(),
         waiting: BTreeMap::new(),
-        failed: BTreeSet::new(),
         results: Vec::new(),
     };
     // Postpone the steps of sessions that wait for a lock.
@@ -113,7 +109,8 @@ impl<'a> Execution<'a> {
     /// Starts a step, and returns when it is done or waits for a lock.
     async fn take(&mut self, step: &'a Step) -> Result<()> {
         self.finish(step.session).await?;
-        if self.failed.contains(&step.session) {
+        // Some databases would still execute the other steps of a transaction that has failed.
+        if self.results.iter().any(|it| it.transaction == step.session && it.error.is_some()) {
             return Ok(());
         }
         let session = if let Some(session) = self.sessions.get(&step.session) {
@@ -176,7 +173,6 @@ impl<'a> Execution<'a> {
                     failed.run("rollback").await.with_context(|| stop.to_string())?;
                 }
                 statement.error = Some(stop.message);
-                self.failed.insert(session);
             }
         }
         let is_anomaly = step.anomalous.contains(&statement.result);

@@ -20,10 +20,6 @@ const CONNECT_TIME: Duration = Duration::from_secs(10);
 /// The time limit for dropping the schema.
 const CLOSE_MAX: Duration = Duration::from_secs(10);
 
-/// The isolation levels of SQL.
-pub(super) const LEVELS: [&str; 4] =
-    ["read uncommitted", "read committed", "repeatable read", "serializable"];
-
 /// A server with a temporary schema, which exists until [`Database::close`].
 pub struct Database {
     url: Url,

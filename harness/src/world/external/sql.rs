@@ -66,7 +66,7 @@ pub const WORKLOADS: &[&str] = &[
 
 quorate_checkers::named_enum! {
     /// An isolation level.
-    pub(super) enum Level {
+    pub(crate) enum Level {
         ReadUncommitted = "read-uncommitted",
         ReadCommitted = "read-committed",
         RepeatableRead = "repeatable-read",
@@ -76,7 +76,7 @@ quorate_checkers::named_enum! {
 
 impl Level {
     /// Returns its name in SQL.
-    fn words(self) -> String {
+    pub(crate) fn words(self) -> String {
         self.name().replace('-', " ")
     }
 
