@@ -166,7 +166,6 @@ mod tests {
             time: Nanos(time),
             from: NodeId(1),
             to: NodeId(2),
-            bytes: 40,
             fate: network::Fate::Forwarded,
             kept: Nanos(kept),
             head: br#"{"from":1,"message":{"type":"append","term":3}}"#.as_slice().into(),

@@ -94,7 +94,8 @@ async fn a_cut_link_swallows_frames_and_keeps_both_ends_up() {
     send(&mut sender, "four").await;
     assert_eq!(receive(&mut receiver).await, "four", "on the same two connections");
 
-    let fates: Vec<_> = network.links().messages().into_iter().map(|m| (m.bytes, m.fate)).collect();
+    let fates: Vec<_> =
+        network.links().messages().into_iter().map(|m| (m.head.len(), m.fate)).collect();
     let expected = [(3, Fate::Forwarded), (3, Fate::Cut), (5, Fate::Cut), (4, Fate::Forwarded)];
     assert_eq!(fates, expected);
 }

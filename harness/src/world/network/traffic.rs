@@ -40,8 +40,6 @@ pub struct Message {
     pub from: NodeId,
     /// The receiver.
     pub to: NodeId,
-    /// Its length, without the four bytes that contain the length.
-    pub bytes: u32,
     /// Its fate.
     pub fate: Fate,
     /// How long it was in transit.
@@ -94,8 +92,7 @@ impl Traffic {
         }
         let body = frame.get(4..).unwrap_or_default();
         let head = body[..body.len().min(HEAD_MAX)].into();
-        let bytes = body.len() as u32;
-        state.messages.push_back(Message { time, from, to, bytes, fate, kept, head });
+        state.messages.push_back(Message { time, from, to, fate, kept, head });
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, TrafficState> {
