@@ -284,18 +284,8 @@ impl Cluster {
         result
     }
 
-    /// Pauses those of `nodes` that are running (SIGSTOP).
-    pub async fn pause(&mut self, nodes: &[NodeId]) -> ActionResult {
-        self.set_paused(nodes, true).await
-    }
-
-    /// Resumes all paused nodes (SIGCONT).
-    pub async fn resume(&mut self) -> ActionResult {
-        let members = self.members().to_vec();
-        self.set_paused(&members, false).await
-    }
-
-    async fn set_paused(&mut self, nodes: &[NodeId], paused: bool) -> ActionResult {
+    /// Pauses those of `nodes` that run (SIGSTOP), or resumes those that are paused (SIGCONT).
+    pub async fn set_paused(&mut self, nodes: &[NodeId], paused: bool) -> ActionResult {
         let signal = if paused { Signal::SIGSTOP } else { Signal::SIGCONT };
         let changes = |member: &&mut Member| !member.child.has_ended() && member.paused != paused;
         let mut changed = Vec::new();

@@ -155,11 +155,13 @@ impl FaultActions for Injector {
     }
 
     async fn pause(&mut self, nodes: &[NodeId]) -> FaultOutcome {
-        outcome_of(&self.events, self.cluster.pause(nodes).await, "the node is not running")
+        let paused = self.cluster.set_paused(nodes, true).await;
+        outcome_of(&self.events, paused, "the node is not running")
     }
 
     async fn resume(&mut self) -> FaultOutcome {
-        outcome_of(&self.events, self.cluster.resume().await, "no node is paused")
+        let all = self.members();
+        outcome_of(&self.events, self.cluster.set_paused(&all, false).await, "no node is paused")
     }
 
     async fn partition(&mut self, grudge: &Grudge) -> FaultOutcome {

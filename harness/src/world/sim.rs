@@ -12,6 +12,7 @@ use crate::plan::nemesis::{
 use crate::plan::{Branch, Plan};
 use crate::run::messages;
 use crate::terminal::interrupt;
+use crate::world::statuses::{LEADER_MAX, LEADER_RETRY};
 use crate::world::{self, Answer, Operation, Remains, State, World, WorldEvent};
 use anyhow::{Context, Result};
 use futures_util::FutureExt;
@@ -28,12 +29,8 @@ use quorate_targets::sim::{
 use quorate_targets::storm::{self, service::DISCARDED};
 use std::collections::BTreeMap;
 
-/// How long a fault aimed at the leader waits if there is none, as with processes.
-const LEADER_MAX: Nanos = Nanos(1_000_000_000);
 /// The maximum number of recorded messages.
 const MESSAGES_MAX: usize = 1 << 18;
-/// The pause between two attempts to find a leader.
-const LEADER_RETRY: Nanos = Nanos(50_000_000);
 /// The time between two counts of the work in a storm.
 const WORK_INTERVAL: u64 = 1_000_000_000;
 
@@ -130,7 +127,7 @@ impl Simulated {
         // The futures of this world never wait, so polling them once completes them.
         match action.apply(self).now_or_never().flatten() {
             None if self.now < deadline => {
-                let next = Nanos(self.now.0 + LEADER_RETRY.0);
+                let next = Nanos(self.now.0 + LEADER_RETRY.as_nanos() as u64);
                 self.waiting = Some(PendingAction { action, next, deadline });
                 None
             }
@@ -308,7 +305,8 @@ impl World for Simulated {
     }
 
     fn inject(&mut self, action: &Action) {
-        self.injected = self.attempt(action.clone(), Nanos(self.now.0 + LEADER_MAX.0));
+        let deadline = Nanos(self.now.0 + LEADER_MAX.as_nanos() as u64);
+        self.injected = self.attempt(action.clone(), deadline);
     }
 
     fn poll(&mut self, until: Nanos) -> Option<WorldEvent> {

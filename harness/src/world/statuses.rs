@@ -25,9 +25,9 @@ const SLOW_ANSWER_MAX: Duration = Duration::from_secs(2);
 /// The time limit of a second attempt, if a fault needs the leader and its command was too slow.
 const SLOW_RETRY_MAX: Duration = Duration::from_secs(8);
 /// How long to wait for a leader, such as during an election.
-const LEADER_MAX: Duration = Duration::from_secs(1);
+pub(super) const LEADER_MAX: Duration = Duration::from_secs(1);
 /// The pause between two attempts to find one.
-const LEADER_RETRY: Duration = Duration::from_millis(50);
+pub(super) const LEADER_RETRY: Duration = Duration::from_millis(50);
 
 /// The source of the nodes' statuses.
 pub(super) enum StatusSource {
