@@ -146,6 +146,9 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     }
     let mut url =
         Url::parse(&url).map_err(|error| format!("{} is not a URL: {error}", hide(shown)))?;
+    // Errors of clients quote the URL with the escapes that the parser has added.
+    let escaped = url.as_str();
+    locked(&PASSWORDS).extend(passwords(escaped).into_iter().map(|at| escaped[at].to_owned()));
     if url.host_str().is_none_or(str::is_empty) {
         return Err(format!("{} has no host", hide(shown)));
     }

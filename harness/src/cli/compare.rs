@@ -263,7 +263,7 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
 }
 
 /// Runs all targets, each with and without faults. The first run generates the operations, and
-/// the others repeat them if the workload allows that. Otherwise they only have the same seed.
+/// the others repeat them if they can. Otherwise they only have the same seed.
 fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
     let names: Vec<String> = runs.iter().map(|run| name_of(&run.plan, &runs)).collect();
     let (mut columns, mut script) = (Vec::new(), None);

@@ -56,6 +56,12 @@ fn a_password_is_masked_with_the_escapes_that_it_has_in_the_url() {
     assert!(error.contains("not $QUORATE_PASSWORD"), "{error}");
 }
 
+#[test]
+fn a_password_that_is_not_ascii_is_masked_with_its_escapes() {
+    let url = secret::reveal_url(&secret::hide("http://h/?token=Zebraü7"), false).unwrap();
+    assert_eq!(secret::mask(url.as_str()), "http://h/?token=$QUORATE_PASSWORD");
+}
+
 /// Returns the error of a run at two nodes that always give this answer.
 fn error_of_run(answer: (&'static str, &'static str)) -> String {
     let folder = tempfile::tempdir().unwrap();
