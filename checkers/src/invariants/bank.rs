@@ -70,8 +70,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     // A transfer needs two accounts. If they are declared, a read that lacks one shows a loss.
     let may_select = history.names().contains("transfer")
         && !history.ops().any(|op| op.verb() == "open" && op.input().get("accounts").is_some());
-    let mut reads = 0;
-    let banks = history.by_key();
+    let (banks, mut reads) = (history.by_key(), BTreeSet::new());
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {
         let partial = partial_reads(&group, may_select);
         let mut bank = match Bank::of(&group, &rules, &partial) {
@@ -92,13 +91,24 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
             if partial.contains(&op.position) {
                 findings.undecided(|| "reads show one account, but must show all accounts".into());
             } else if check_read(&bank, op, balances, may_be_empty, &mut findings).is_some() {
-                reads += 1;
+                reads.insert(op.position);
                 saw_accounts.insert(op.process());
             }
         }
         findings.detail(&format!("total{}", of_key(group.key)), &Value::integer(bank.total));
     }
-    findings.report(reads, "no read returned any balances")
+    let all = |f: &'static str| history.ops().filter(move |op| op.verb() == f);
+    let has_open = all("open").any(|op| op.outcome != Fail);
+    if let (None, Some(first), Some(last)) = (rules.total, reads.first(), reads.last())
+        && !has_open
+        && history.initial().is_null()
+        && history.names().contains("transfer")
+        && !all("transfer").any(|op| (*first..*last).contains(&op.position))
+    {
+        let why = "no transfer began between two reads, so pass --workload-opt total=N";
+        findings.undecided(|| why.to_owned());
+    }
+    findings.report(reads.len(), "no read returned any balances")
 }
 
 impl Bank {
