@@ -19,7 +19,7 @@
 mod sums;
 
 use crate::final_phase::{self, KeyPhase, at, key_text};
-use crate::findings::{Findings, changes_or_shows};
+use crate::findings::{Findings, changes_or_shows, results};
 use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::linearizable::crashed_if_false;
 use crate::value::Value;
@@ -58,7 +58,8 @@ pub fn check(history: &History) -> CheckerReport {
     let (partition, mut supported) = (history.by_key(), true);
     for group in partition.groups() {
         let odd = first_unsupported(&group, &mut findings);
-        let reads: Vec<(OpView<'_>, i128)> = reads(&group).collect();
+        let reads = results(group.ops(), "read");
+        let reads: Vec<_> = reads.filter_map(|(op, value)| Some((op, sum(value)?))).collect();
         within_bounds(&group, initial, &reads, odd, &mut totals, &mut findings);
         if odd.is_some() {
             supported = false;
@@ -115,12 +116,6 @@ pub fn is_subset_sum(sum: i128, amounts: &[i64]) -> bool {
         sums.may_add(i128::from(*amount));
     }
     sums.has(sum)
-}
-
-/// Returns the answered reads with their values.
-fn reads<'a>(group: &KeyGroup<'a>) -> impl Iterator<Item = (OpView<'a>, i128)> + use<'a> {
-    let reads = group.ops().filter(|op| op.f().as_str() == "read");
-    reads.filter_map(|op| Some((op, sum(op.output()?)?)))
 }
 
 /// Returns the value of a counter from the result of a read.

@@ -192,6 +192,14 @@ impl Findings {
     }
 }
 
+/// Returns the successful operations of this name, with their results.
+pub(crate) fn results<'a>(
+    ops: impl Iterator<Item = OpView<'a>>,
+    f: &str,
+) -> impl Iterator<Item = (OpView<'a>, &'a Value)> {
+    ops.filter(move |op| op.f().as_str() == f).filter_map(|op| Some((op, op.output()?)))
+}
+
 /// Returns whether an operation may have changed a set or a counter, or has read it.
 pub(crate) fn changes_or_shows(op: &OpView<'_>) -> bool {
     matches!(op.verb(), "add" | "broadcast" | "remove")

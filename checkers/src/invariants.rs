@@ -52,7 +52,7 @@ pub use unique_ids::check as unique_ids;
 pub use watch::check as reliable_watch;
 pub(crate) use watch::{pairs as put_pairs, watched_values};
 
-use crate::findings::Findings;
+use crate::findings::{Findings, results};
 use crate::history::{EventType, History, OpView};
 use crate::linearizable::success;
 use crate::value::Value;
@@ -66,14 +66,6 @@ pub fn is_log(history: &History) -> bool {
         matches!(f, Some("send" | "poll"))
     };
     history.may_have_step(&["send", "poll"], |_, _| true) && history.ops().any(is_step)
-}
-
-/// Returns the successful operations of this name, with their results.
-fn results<'a>(
-    ops: impl Iterator<Item = OpView<'a>>,
-    f: &str,
-) -> impl Iterator<Item = (OpView<'a>, &'a Value)> {
-    ops.filter(move |op| op.f().as_str() == f).filter_map(|op| Some((op, op.output()?)))
 }
 
 /// Returns whether an operation succeeded. Some clients report a refusal by the result `false` or

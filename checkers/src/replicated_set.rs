@@ -57,7 +57,7 @@ mod fate;
 use crate::FxMap;
 use crate::figures::Quantiles;
 use crate::final_phase::{self, KeyPhase};
-use crate::findings::{Findings, changes_or_shows};
+use crate::findings::{Findings, changes_or_shows, results};
 use crate::history::{EventType, EventView, History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -193,16 +193,13 @@ impl<'a> Set<'a> {
             }
         }
         let counts = set.phase.counts(group);
-        for op in group.ops().filter(|op| op.f().as_str() == "read") {
-            let counts = counts(&op);
-            match op.output().map(|value| (value, value.as_items())) {
-                Some((_, Some(elements))) => set.read(Read { op, elements, counts }),
-                Some((Value::Null, None)) => set.read(Read { op, elements: &[], counts }),
-                Some((other, None)) => findings.give_up(format!(
-                    "the read at event {} returned {other}, not a list",
+        for (op, value) in results(group.ops(), "read") {
+            match value.as_items().or(value.is_null().then_some(&[])) {
+                Some(elements) => set.read(Read { op, elements, counts: counts(&op) }),
+                None => findings.give_up(format!(
+                    "the read at event {} returned {value}, not a list",
                     op.invoke.index
                 )),
-                None => {}
             }
         }
         set.finish(group, begin.is_some());
