@@ -269,8 +269,11 @@ fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
     let (mut columns, mut script) = (Vec::new(), None);
     for (mut run, name) in runs.into_iter().zip(names) {
         run.plan.script.clone_from(&script);
-        let (file, replays) = (run.subject.file().cloned(), run.workload.can_be_replayed());
+        let file = run.subject.file().cloned();
+        let workload = Run::new(run.plan.clone(), file.clone())?.workload;
         let (done, mut column, consistent) = carry_out(args, run, name)?;
+        // A run whose preparation never succeeded has only the attempts, and no load.
+        let replays = workload.can_be_replayed() && workload.is_prepared(done.history.events());
         // A run that ended early, as with `--fail-fast`, has no operations for the later faults.
         let is_whole = final_phase::begin(&done.history).is_some();
         // In another run, a remove may follow an add that was read but never acknowledged. An

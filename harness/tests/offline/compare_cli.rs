@@ -396,6 +396,14 @@ fn a_target_that_aborts_the_recorded_opening_of_a_bank_is_still_tested() {
     assert!(!text.contains("warning"), "{text}");
 }
 
+#[test]
+fn a_target_that_never_opens_its_bank_does_not_decide_the_load_of_the_next() {
+    let text = simulate("shards,raft-kv -w bank -r 2000 -t 100ms --seed 2 --nemesis none");
+    let (first, second) = text.split_once("\nraft-kv\n").unwrap();
+    assert!(first.contains("no read returned any balances"), "{text}");
+    assert!(!second.contains("warning"), "{text}");
+}
+
 /// Compares simulated targets in short runs without faults, which must show no anomalies.
 fn expect_no_anomalies(args: &str) {
     let bench = tempfile::tempdir().unwrap();
