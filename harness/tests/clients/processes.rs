@@ -394,6 +394,7 @@ fn a_list_of_passwords_is_refused_without_showing_it() {
     let (_folder, code, stderr) = run_with("", "options.password = ['s3cret', 'b']", "-t 1s");
     assert_eq!(code, Some(254), "{stderr}");
     assert!(stderr.contains("`password`") && !stderr.contains("s3cret"), "{stderr}");
+    assert!(stderr.contains("give it one value, or rename it"), "{stderr}");
 }
 
 #[test]

@@ -480,8 +480,11 @@ impl Source<'_> {
                 let why = format!("`{name}` cannot be a placeholder: use letters, digits, - and _");
                 return Err(self.error(&span, why));
             }
-            // Plans and errors would show a list of passwords.
-            let list = value.get_ref().as_array().filter(|_| !crate::secret::is_secret(name));
+            let list = value.get_ref().as_array();
+            if list.is_some() && crate::secret::is_secret(name) {
+                let why = "is named like a password, and lists are not hidden: give it one value";
+                return Err(self.error(&value.span(), format!("`{name}` {why}, or rename it")));
+            }
             let default = list.and_then(|list| list.first()).unwrap_or(value);
             to.options.insert(name.to_owned(), self.text(name, default)?);
             for choice in list.into_iter().flatten() {
