@@ -208,7 +208,7 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     let port = first.split_once(['/', '?']).filter(|_| first.contains(['/', '=']));
     let length = port.is_none_or(|(port, _)| !is_port(port)).then_some(first.len() + more(host)?);
     let is_database = DATABASES.iter().any(|it| text[before.len()..].starts_with(it));
-    let last = rest.split(['?', ',', ';', '=', ' ']).next()?.rfind('@').filter(|_| is_database);
+    let last = rest.split(['?', ',', ';', ':', ' ']).next()?.rfind('@').filter(|_| is_database);
     let begin = begin + user.len() + 1;
     Some(begin..begin + length.max(last)?)
 }

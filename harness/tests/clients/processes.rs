@@ -411,6 +411,13 @@ fn a_password_that_looks_like_a_port_and_a_path_is_hidden_and_refused() {
 }
 
 #[test]
+fn a_password_in_base64_may_begin_like_a_port_and_a_path() {
+    assert_eq!(secret::hide("mysql://b:7/Zq+x==@h:1/d"), "mysql://b:$QUORATE_PASSWORD@h:1/d");
+    let compared = "mysql://h:1/d:user=a@b";
+    assert_eq!(secret::hide(compared), compared);
+}
+
+#[test]
 fn passwords_that_nodes_and_clients_print_are_masked() {
     let client = r#"read -r first; echo '{"type":"ok","value":null}'; echo "$PASSWORD" >&2
         read -r second; echo '{"type":"fail","error":["login",{"with":"'$PASSWORD'"}]}'
