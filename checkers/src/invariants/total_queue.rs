@@ -127,6 +127,9 @@ impl<'a> Queue<'a> {
         for op in group.ops() {
             let value = op.complete.map(EventView::value).filter(|value| !value.is_null());
             match op.verb() {
+                "enqueue" if op.input().is_null() && op.output().and(value).is_some() => {
+                    findings.give_up("an enqueue has no message in its invocation".to_owned());
+                }
                 "enqueue" => {
                     let number = queue.number(op.input());
                     queue.sent.push((number, crashed_if_false(op)));
