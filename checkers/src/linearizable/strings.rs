@@ -155,6 +155,9 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
                 let seen = seen.ok_or_else(|| malformed_output(op, "a string"))?;
                 Some((StringInput::Get, Some(Some(seen))))
             }
+            ("append", EventType::Ok) if op.input().is_null() => {
+                return Err(malformed_input(op, "the text to append"));
+            }
             // The search would try all orders of these.
             ("append", EventType::Info | EventType::Invoke) if !is_read(&input()?) => None,
             ("append", _) => Some((StringInput::Append(input()?), Some(None))),
