@@ -326,10 +326,11 @@ impl Cluster {
     }
 }
 
-/// Returns whether Ctrl-C ended a process that had not yet left the process group of the harness.
-/// No crash looks like this: bundled nodes handle the signal, and supervisors exit with a code.
+/// Returns whether an interrupt ended a process that had not yet left the group of the harness.
+/// No crash looks like this: bundled nodes raise none of these, and supervisors exit with a code.
 pub(super) fn was_interrupted(ended: &str) -> bool {
-    ended.starts_with("signal: 2 (SIGINT)")
+    let interrupts = ["signal: 1 (SIGHUP)", "signal: 2 (SIGINT)", "signal: 15 (SIGTERM)"];
+    interrupts.iter().any(|status| ended.starts_with(status))
 }
 
 /// Returns the folder of a node in a run folder.

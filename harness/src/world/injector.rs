@@ -246,6 +246,14 @@ fn outcome_of(events: &Sender<WorldEvent>, result: ActionResult, idle: &str) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::unix::process::ExitStatusExt;
+    use std::process::ExitStatus;
+
+    #[test]
+    fn only_the_signals_that_end_a_run_are_interrupts() {
+        let interrupts = |raw: &i32| was_interrupted(&ExitStatus::from_raw(*raw).to_string());
+        assert_eq!((0..32).filter(interrupts).collect::<Vec<_>>(), [1, 2, 15]);
+    }
 
     #[test]
     fn a_log_is_in_the_outcome_but_not_in_the_reason_for_the_end_of_the_run() {
