@@ -4,6 +4,8 @@
 use crate::real::bench_with;
 use crate::skip::report;
 use crate::support::{Bench, Ran};
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 const CUTS: &str = "--nemesis power --nemesis-interval 2s -t 6 --seed 1";
@@ -47,6 +49,24 @@ fn etcd_is_linearizable_despite_power_cuts() {
     as_each_user(&bench, "etcd", |kept| {
         kept.expect(0);
     });
+}
+
+#[test]
+fn an_interrupt_does_not_reach_the_commands_that_mount_a_disk() {
+    if !nix::unistd::geteuid().is_root() {
+        report("only root mounts disk images");
+        return;
+    }
+    let Some(bench) = bench_with(&["mkfs.ext4"]) else { return };
+    let folder = bench.folder.path();
+    let mount = "#!/bin/sh\nmkdir sent && kill -TERM -$PPID\nexec /bin/mount \"$@\"\n";
+    std::fs::write(folder.join("mount"), mount).unwrap();
+    std::fs::set_permissions(folder.join("mount"), std::fs::Permissions::from_mode(0o755)).unwrap();
+    std::fs::write(folder.join("f.toml"), "client = 'true'\nstart = 'cd {data}; sleep 60'")
+        .unwrap();
+    let mut run = bench.command(&["run", "f.toml", "-n", "1", "--nemesis", "power"]);
+    run.env("PATH", format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", folder.display()));
+    Ran::from(run.process_group(0).output().unwrap()).expect(2);
 }
 
 /// A database would be blamed if it crashed because one of these calls failed.

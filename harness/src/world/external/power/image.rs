@@ -12,6 +12,7 @@ use anyhow::{Context, Result, ensure};
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -97,6 +98,8 @@ impl Drop for Image {
 }
 
 fn run(command: &mut Command) -> Result<()> {
+    // In its own group, it does not receive Ctrl-C.
+    command.process_group(0);
     let ended = command.output().with_context(|| format!("cannot run {command:?}"))?;
     let errors = String::from_utf8_lossy(&ended.stderr);
     ensure!(ended.status.success(), "{command:?}: {}", errors.trim());
