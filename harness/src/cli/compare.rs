@@ -123,6 +123,7 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
             }
         }
     }
+    ensure!(!interrupt::is_requested(), StartError::Interrupted);
     Ok(ExitCode::SUCCESS)
 }
 

@@ -130,6 +130,16 @@ fn signal(child: &std::process::Child, signal: Signal) {
 }
 
 #[test]
+fn a_comparison_that_is_interrupted_in_its_last_run_does_not_succeed() {
+    let bench = Bench::new();
+    let args = ["compare", "--targets", "raft-kv", "--nemesis", "none", "--time-limit", "5m"];
+    let child = running(&bench, &args);
+    signal(&child, Signal::SIGTERM);
+    let ran = Ran::from(child.wait_with_output().unwrap());
+    assert!(ran.expect(2).stdout.contains("the run was interrupted"), "{}", ran.stdout);
+}
+
+#[test]
 fn an_interrupted_run_still_heals_stops_and_checks() {
     let bench = Bench::new();
     let child = running(
