@@ -333,6 +333,15 @@ fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column
     let (source, deadline) = (done.folder.display().to_string(), Deadline::after(args.timeout));
     let column = Column::within(name, source, done.history.clone(), deadline);
     let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);
+    // Recorded clients are idle wherever a fault made the first target wait, which hides anomalies.
+    let has_faults = !done.plan.schedule.is_empty();
+    if done.plan.script.is_some() && has_faults && done.verdict.valid != Valid::False {
+        let rank = |of: [Valid; 2]| (of.map(|it| it == Valid::False), of[0] == Valid::Unknown);
+        let (again, shown, model) = carry_out(args, own, column.name.clone())?;
+        if rank([again.verdict.valid, model]) > rank([done.verdict.valid, consistent]) {
+            return Ok((again, shown, model));
+        }
+    }
     Ok((done, column, consistent))
 }
 

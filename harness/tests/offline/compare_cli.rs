@@ -404,6 +404,15 @@ fn a_target_that_never_opens_its_bank_does_not_decide_the_load_of_the_next() {
     assert!(!second.contains("warning"), "{text}");
 }
 
+#[test]
+fn clients_that_wait_at_the_first_target_hide_no_stale_reads_of_the_next() {
+    let text = simulate(
+        "raft-kv,raft-kv:bug=stale-read -n 3 -r 150 -t 8 --seed 1 --nemesis partition \
+         --nemesis-aim leader --nemesis-interval 2s",
+    );
+    assert!(text.contains("raft-kv: PC/EC, raft-kv:bug=stale-read: PA/"), "{text}");
+}
+
 /// Compares simulated targets in short runs without faults, which must show no anomalies.
 fn expect_no_anomalies(args: &str) {
     let bench = tempfile::tempdir().unwrap();
