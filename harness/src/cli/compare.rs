@@ -10,18 +10,18 @@ use crate::checking::compare::column::Column;
 use crate::checking::compare::service::Service;
 use crate::checking::compare::{Comparison, page, text};
 use crate::checking::{Deadline, load};
-use crate::outln;
 use crate::plan::Plan;
 use crate::plan::catalog::{self, TargetChoice::External};
 use crate::plan::duration;
 use crate::plan::script::Script;
-use crate::run::{FinishedRun, Run, machine};
+use crate::run::{FinishedRun, Run, machine, results::StoredVerdict};
 use crate::secret;
 use crate::terminal::{interrupt, out, output};
 use crate::text::count;
 use crate::world::Leftovers;
 use crate::world::external::{file::TargetFile, template};
 use crate::world::processes::StartError;
+use crate::{errln, outln};
 use anyhow::{Result, ensure};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args as _, Command};
@@ -146,6 +146,10 @@ fn recorded(args: &Args, path: &Path) -> Result<Column> {
         None => path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned(),
     };
     let source = path.display().to_string();
+    let stored = loaded.folder.as_deref().and_then(StoredVerdict::read);
+    if stored.is_some_and(|verdict| verdict.valid() == Valid::Unknown) {
+        errln!("warning: the verdict of {source} is \"unknown\"; `quorate check` says why");
+    }
     Ok(Column::within(name, source, loaded.history, deadline))
 }
 

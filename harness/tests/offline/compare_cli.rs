@@ -391,6 +391,16 @@ fn runs_that_tested_little_have_a_warning() {
 }
 
 #[test]
+fn the_folder_of_an_undecided_run_has_a_warning() {
+    let bench = tempfile::tempdir().unwrap();
+    let args = "sim raft-kv -w bank -t 1s --seed 1 --workload-opt total=0 --results runs";
+    expect(&quorate(bench.path(), &args.split(' ').collect::<Vec<_>>()), 2);
+    let compared = quorate(bench.path(), &["compare", "runs/latest"]);
+    let notes = String::from_utf8_lossy(&compared.stderr);
+    assert!(notes.contains("warning: the verdict of runs/latest"), "{notes}");
+}
+
+#[test]
 fn a_target_that_aborts_the_recorded_opening_of_a_bank_is_still_tested() {
     let text = simulate("raft-kv,shards -w bank -r 100 -t 3 --seed 2 --nemesis none");
     assert!(!text.contains("warning"), "{text}");
