@@ -125,7 +125,8 @@ pub enum WorldEvent {
     Ready(usize),
     /// The latest fault action has been carried out.
     Injected(FaultOutcome),
-    /// An event to be recorded in the history.
+    /// An event to be recorded in the history. It ends the run if it says that a node did not
+    /// start, or that the simulation cannot continue.
     Noted {
         /// The event's name.
         f: &'static str,
@@ -139,9 +140,6 @@ pub enum WorldEvent {
         /// Its exit status and last log lines.
         reason: String,
     },
-    /// The simulation cannot continue: an invariant is violated, or virtual time no longer
-    /// advances. The value describes this for the history.
-    Stopped(Value),
     /// The user asked to end the run (Ctrl-C).
     Interrupted,
     /// The harness has lost control of the nodes, or cannot prove a fault. The run must end,

@@ -311,16 +311,12 @@ impl<'a> Interpreter<'a> {
             WorldEvent::Ready(thread) => self.clients.set_free(thread, true),
             WorldEvent::Injected(outcome) => self.finish_fault(outcome)?,
             WorldEvent::Noted { f, value } => {
-                self.stopped |= f == NOT_STARTED;
+                self.stopped |= f == NOT_STARTED || f == stopped::EVENT;
                 self.note(f, value)?;
             }
             WorldEvent::NodeDied { node, reason } => {
                 let fields = [("node", node.to_string()), ("reason", reason)];
                 self.note(NODE_DIED, Value::object(fields))?;
-            }
-            WorldEvent::Stopped(value) => {
-                self.stopped = true;
-                self.note(stopped::EVENT, value)?;
             }
             WorldEvent::Aborted(why) => {
                 self.interrupted = true;

@@ -223,7 +223,7 @@ fn event_of(stop: &Stop) -> WorldEvent {
         Stop::Livelock { .. } => ("livelock".to_owned(), stop.to_string()),
         Stop::Overflow { .. } => ("overflow".to_owned(), stop.to_string()),
     };
-    WorldEvent::Stopped(stopped::value(&what, &reason))
+    WorldEvent::Noted { f: stopped::EVENT, value: stopped::value(&what, &reason) }
 }
 
 impl FaultActions for Simulated {
