@@ -48,7 +48,8 @@ const FOLLOWER_HINT: &str = "\nEvery node must serve reads. If this one is a fol
 
 /// Deletes the keys of a run from a database that was running before. Uses a new client, because
 /// those of the run no longer exist, and a new thread, because the caller may belong to a runtime.
-fn delete_keys(deployment: &Deployment, node: NodeId, run_keys: &RunKeys) -> Result<(), String> {
+fn delete_keys(deployment: &Deployment, run_keys: &RunKeys) -> Result<(), String> {
+    let node = deployment.members()[0];
     let delete = || {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
@@ -68,14 +69,9 @@ fn delete_keys(deployment: &Deployment, node: NodeId, run_keys: &RunKeys) -> Res
 
 /// Arranges for the keys of a run to be deleted at its end. `served` says whether the clients have
 /// completed an operation by then.
-fn delete_at_exit(
-    deployment: &Deployment,
-    node: NodeId,
-    run_keys: RunKeys,
-    served: &Arc<AtomicBool>,
-) -> AtExit {
+fn delete_at_exit(deployment: &Deployment, run_keys: RunKeys, served: &Arc<AtomicBool>) -> AtExit {
     let (deployment, served) = (deployment.clone(), Arc::clone(served));
-    at_exit(move || match delete_keys(&deployment, node, &run_keys) {
+    at_exit(move || match delete_keys(&deployment, &run_keys) {
         // Otherwise there is hardly anything to delete, and the cause is known.
         Err(why) if served.load(Ordering::Relaxed) => {
             let prefix = run_keys.prefix();
@@ -120,7 +116,7 @@ fn start(
     preflight(deployment.folder(), &members, count)?;
     let keys = (!deployment.file().starts_nodes()).then(RunKeys::now);
     let served = Arc::new(AtomicBool::new(false));
-    let delete = keys.clone().map(|keys| delete_at_exit(deployment, members[0], keys, &served));
+    let delete = keys.clone().map(|keys| delete_at_exit(deployment, keys, &served));
     let mut world = Processes::new(deployment.epoch())?;
     world.leftovers = Leftovers { _keys: delete, _deployment: Some(deployment.clone()) };
     world.nodes = NodeKind::External(deployment.clone());
@@ -194,12 +190,8 @@ struct ClientFactory {
 }
 
 impl ClientFactory {
-    fn create(
-        &self,
-        deployment: &Deployment,
-        nodes: &[NodeId],
-        thread: usize,
-    ) -> Result<Client, String> {
+    fn create(&self, deployment: &Deployment, thread: usize) -> Result<Client, String> {
+        let nodes = deployment.members();
         if let Some(client) = builtin::Client::of(deployment, nodes, self.run_keys.as_ref())? {
             return Ok(Client::BuiltIn(Box::new(client)));
         }
@@ -224,7 +216,7 @@ impl ClientFactory {
     async fn start(&self, deployment: &Deployment, thread: usize) -> Result<Client, String> {
         let nodes = deployment.members();
         let node = nodes[thread % nodes.len()];
-        let mut client = self.create(deployment, nodes, thread)?;
+        let mut client = self.create(deployment, thread)?;
         match &mut client {
             Client::BuiltIn(client) => {
                 let is_replica = client.writer(node) != node;
@@ -252,7 +244,7 @@ impl ClientFactory {
     /// Waits until a restarted node serves the harmless operation, or is killed again.
     async fn await_service(self, deployment: Deployment, node: NodeId) {
         // Cannot fail: the clients of the run were created in the same way.
-        let Ok(mut client) = self.create(&deployment, deployment.members(), 0) else { return };
+        let Ok(mut client) = self.create(&deployment, 0) else { return };
         while deployment.is_starting(node) {
             let has_served = match &mut client {
                 Client::BuiltIn(client) => {
