@@ -28,7 +28,7 @@ use crate::plan::subject::Subject;
 use crate::run::link_traffic::LinkTraffic;
 use crate::run::messages::Message;
 use crate::terminal::interrupt::{self, AtExit};
-use crate::usage::usage_error;
+use crate::usage::{usage_error, with_sources};
 use anyhow::Result;
 use external::deployment::Deployment;
 use processes::{Processes, StartError};
@@ -211,7 +211,14 @@ pub fn open(
                     })?
                 }
             };
-            Box::new(target_file::open(&deployment, plan, workload)?)
+            let started = target_file::start(&deployment, plan, workload);
+            Box::new(started.map_err(|error| match error {
+                // The target file does not work on this machine: an error of the user.
+                StartError::Cluster(_) | StartError::FirstOperation(_) => {
+                    usage_error(with_sources(&error))
+                }
+                error => anyhow::Error::new(error),
+            })?)
         }
         Subject::Maelstrom(nodes) => Box::new(maelstrom::start(nodes.clone(), plan, folder)?),
         Subject::Null => Box::new(null::start(plan.concurrency)?),

@@ -6,7 +6,6 @@
 use crate::errln;
 use crate::plan::Plan;
 use crate::terminal::interrupt::{AtExit, at_exit};
-use crate::usage::{usage_error, with_sources};
 use crate::world::cluster::{Cluster, ClusterError, Launch, UnexpectedExit, preflight};
 use crate::world::external::client::{CommandClient, CommandError, with_log};
 use crate::world::external::deployment::Deployment;
@@ -81,19 +80,6 @@ fn delete_at_exit(deployment: &Deployment, run_keys: RunKeys, served: &Arc<Atomi
     })
 }
 
-/// Starts the nodes and the clients. Returns when each client has completed an operation.
-pub(super) fn open(
-    deployment: &Deployment,
-    plan: &Plan,
-    workload: &dyn Workload,
-) -> anyhow::Result<Processes> {
-    start(deployment, plan, workload).map_err(|error| match error {
-        // The target file does not work on this machine: an error of the user, not of Quorate.
-        StartError::Cluster(_) | StartError::FirstOperation(_) => usage_error(with_sources(&error)),
-        error => error.into(),
-    })
-}
-
 /// Proves the faults of a cluster that runs elsewhere. Ends the run if that fails, or if an agent
 /// is lost later.
 fn watch_agents(world: &mut Processes, fleet: &Arc<Fleet>, plan: &Plan) -> Result<(), StartError> {
@@ -107,7 +93,8 @@ fn watch_agents(world: &mut Processes, fleet: &Arc<Fleet>, plan: &Plan) -> Resul
     Ok(())
 }
 
-fn start(
+/// Starts the nodes and the clients. Returns when each client has completed an operation.
+pub(super) fn start(
     deployment: &Deployment,
     plan: &Plan,
     workload: &dyn Workload,
