@@ -70,8 +70,7 @@ impl Links {
     ) -> BTreeMap<LinkId, LinkState> {
         let state = |(&(from, to), link): (&LinkId, &Link)| {
             let rng = seed.stream(&format!("{carrier}/{from}-{to}"));
-            let (updates, traffic) = (link.behaviour.subscribe(), Arc::clone(&link.traffic));
-            ((from, to), LinkState::new(updates, traffic, rng, bytes_max))
+            ((from, to), LinkState::new(link, rng, bytes_max))
         };
         self.0.iter().map(state).collect()
     }

@@ -2,7 +2,7 @@
 //! lost, duplicated or corrupted.
 
 use crate::world::network::delay_line::{DelayLine, Waiting};
-use crate::world::network::{Behaviour, Fate, Traffic};
+use crate::world::network::{Behaviour, Fate, Link, Traffic};
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
@@ -36,12 +36,8 @@ pub(in crate::world) struct LinkState {
 
 impl LinkState {
     /// Creates the state of a link without messages. `bytes_max` limits the messages in transit.
-    pub(super) fn new(
-        updates: watch::Receiver<Behaviour>,
-        traffic: Arc<Traffic>,
-        rng: ChaCha8Rng,
-        bytes_max: usize,
-    ) -> LinkState {
+    pub(super) fn new(link: &Link, rng: ChaCha8Rng, bytes_max: usize) -> LinkState {
+        let (updates, traffic) = (link.behaviour.subscribe(), Arc::clone(&link.traffic));
         let line = DelayLine::new(rng, bytes_max);
         LinkState { line, updates, behaviour: Behaviour::default(), traffic }
     }
