@@ -3,8 +3,8 @@
 
 use super::saga::Sagas;
 use super::{
-    Sources, cycle, evidence, lamport, log_lines, network, offsets, ops, orders, parts, picture,
-    text,
+    Sources, cycle, evidence, feeds, lamport, log_lines, network, offsets, ops, orders, parts,
+    picture, text,
 };
 use crate::checking::{headline, statements};
 use crate::plan::nemesis::windows::Window;
@@ -46,8 +46,9 @@ pub(super) fn section(
                     @let (open, more) = kind.split_at(kind.len().min(OPEN_MAX));
                     @for (at, anomaly) in open {
                         // This scans all operations, so only visible cards have it.
-                        @let path = offsets::path(sources.history, feeds, anomaly, windows);
-                        (card(sources, windows, sagas, (*at, anomaly), &path))
+                        @let path = offsets::path(sources.history, anomaly, windows)
+                            .or_else(|| feeds::path(sources.history, feeds, anomaly, windows));
+                        (card(sources, windows, sagas, (*at, anomaly), &path.unwrap_or_default()))
                     }
                     @if let Some((_, first)) = more.first() {
                         details.more {

@@ -178,16 +178,11 @@ type LostMessage<'a> = (&'a Value, &'a Value, Option<i64>);
 
 /// Describes what happened to a lost message, from the client that sent it to those that missed
 /// it.
-pub(super) fn path(
-    history: &History,
-    feeds: &[Feed<'_>],
-    anomaly: &Anomaly,
-    windows: &[Window],
-) -> Markup {
-    let Some((send, message @ (key, value, offset))) = lost(history, anomaly) else {
-        return feeds::path(history, feeds, anomaly, windows).unwrap_or_default();
-    };
+pub(super) fn path(history: &History, anomaly: &Anomaly, windows: &[Window]) -> Option<Markup> {
+    let (send, message @ (key, value, offset)) = lost(history, anomaly)?;
     let when = |op: &OpView<'_>| ops::end(op).unwrap_or(ops::start(op));
+    let client_at_end =
+        |op: &OpView<'_>| html! { (ops::moment(history, when(op))) ": client " (op.process()) };
     let node = |op: &OpView<'_>| {
         op.invoke.node().map_or_else(String::new, |node| format!(" at {}", text::label(node)))
     };
@@ -198,7 +193,7 @@ pub(super) fn path(
     let last = anomaly.ops.last().and_then(|index| history.op_at(*index));
     let last = last.filter(|_| anomaly.kind == "unseen");
     let until = missed.first().map(|reading| &reading.op).or(last.as_ref()).map_or(0, when);
-    html! {
+    Some(html! {
         h4 { "What happened to this message" }
         ol {
             li {
@@ -211,15 +206,14 @@ pub(super) fn path(
             }
             @if let Some(Poll { op, .. }) = got.first() {
                 li {
-                    (ops::moment(history, when(op))) ": client " (op.process())
-                    " polls it" (node(op))
+                    (client_at_end(op)) " polls it" (node(op))
                     @if got.len() > 1 { ", the first of " (text::count(got.len(), "poll")) }
                 }
             }
             @for fault in parts::active(history, windows, when(&send), until) { li { (fault) } }
             @for Poll { op, first, last, .. } in missed.iter().take(feeds::MISSED_MAX) {
                 li {
-                    (ops::moment(history, when(op))) ": client " (op.process()) " polls log " (log)
+                    (client_at_end(op)) " polls log " (log)
                     (node(op)) " and gets the offsets " (first) " to " (last) ", without it"
                 }
             }
@@ -228,12 +222,12 @@ pub(super) fn path(
             }
             @if let Some(op) = &last {
                 li {
-                    (ops::moment(history, when(op))) ": client " (op.process()) " has read log " (log)
+                    (client_at_end(op)) " has read log " (log)
                     " from the beginning to the end, without it"
                 }
             }
         }
-    }
+    })
 }
 
 /// Returns the lost message of an anomaly, and the operation that sent it.
