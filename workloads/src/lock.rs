@@ -77,9 +77,8 @@ impl Workload for Lock {
     }
 
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        let response = match outcome {
-            Outcome::Answered(api::Response::Lock(response)) => response,
-            other => return kv::decode(invocation, other),
+        let Outcome::Answered(api::Response::Lock(response)) = outcome else {
+            return kv::decode(invocation, outcome);
         };
         match response {
             lock::Response::Done => ok(invocation.value.clone()),

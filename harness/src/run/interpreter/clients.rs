@@ -10,7 +10,7 @@ use crate::plan::Plan;
 use crate::usage::usage_error;
 use crate::world::{Answer, Operation};
 use anyhow::Result;
-use quorate_checkers::history::{Event, EventType, Nanos, OpIndex, Process};
+use quorate_checkers::history::{Event, EventType, Process};
 use quorate_checkers::transactions::timestamps;
 use quorate_checkers::value::{Name, Value};
 use quorate_targets::api::kv::Session;
@@ -176,10 +176,8 @@ impl Slot {
 
     /// Returns the event of an invocation. It gets its index and its time when it is recorded.
     fn event(&self, Invocation { f, key, value, node }: Invocation) -> Event {
-        let (index, time, kind) = (OpIndex(0), Nanos(0), EventType::Invoke);
         let node = node.unwrap_or(self.node);
-        let (process, node) =
-            (Process::Client(self.process_at(node)), Some(node.to_string().into()));
-        Event { index, time, process, kind, f, key, value, error: None, node, extra: None }
+        let event = Event::new(Process::Client(self.process_at(node)), EventType::Invoke, f, value);
+        Event { key, node: Some(node.to_string().into()), ..event }
     }
 }
