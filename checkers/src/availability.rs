@@ -57,7 +57,9 @@ pub fn check(history: &History, least: f64) -> CheckerReport {
     }
     // The rest of a main phase that was cut short could have raised the share, but not to 100 %.
     let is_whole = begin.is_some() || least >= 1.0 || final_phase::disturbance(history).is_none();
-    let is_fair = is_whole && !history.nemesis().any(final_phase::was_killed);
+    let mut interrupts = final_phase::nemesis_events(history, final_phase::INTERRUPTED);
+    let was_aborted = interrupts.any(|event| event.value().as_str().is_some());
+    let is_fair = is_whole && !was_aborted && !history.nemesis().any(final_phase::was_killed);
     let anomaly = (share < least && is_fair).then(|| unavailable(&failed, count, least));
     let (valid, why) = match &anomaly {
         Some(anomaly) => (Valid::False, Some(anomaly.explanation.clone())),

@@ -74,7 +74,7 @@ pub trait World {
         false
     }
 
-    /// Fails if the harness has lost its way to a node, so that its silence means nothing.
+    /// Fails if the harness was suspended or cannot reach a node, so that silence means nothing.
     fn check_reach(&self) -> Result<()> {
         Ok(())
     }

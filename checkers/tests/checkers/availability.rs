@@ -11,12 +11,14 @@ fn disturbances_are_not_held_against_the_nodes() {
     let killed =
         r#"{"process":"nemesis","type":"info","f":"node-died","value":{"reason":"SIGKILL"}}"#;
     let interrupted = r#"{"process":"nemesis","type":"info","f":"interrupted"}"#;
+    let aborted = r#"{"process":"nemesis","type":"info","f":"interrupted","value":"suspended"}"#;
     for (lines, least, valid) in [
         (&[open][..], 1.0, Valid::True),
         (&[open, failed], 0.9, Valid::False),
         (&[open, killed, failed], 1.0, Valid::Unknown),
         (&[open, failed, interrupted], 0.9, Valid::Unknown),
         (&[open, failed, interrupted], 1.0, Valid::False),
+        (&[open, failed, aborted], 1.0, Valid::Unknown),
     ] {
         let text = lines.join("\n").replace(r#""process""#, r#""time":0,"process""#);
         let history = jsonl::read(text.as_bytes(), "test").unwrap();

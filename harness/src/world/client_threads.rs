@@ -6,6 +6,7 @@
 //! Waiting uses a timeout of the operating system: it does not spin, and is late by about the
 //! timer slack (50 µs).
 
+use crate::sync::locked;
 use crate::terminal::interrupt;
 use crate::world::{Answer, Operation, WorldEvent};
 use quorate_checkers::history::Nanos;
@@ -13,12 +14,16 @@ use quorate_targets::api::Outcome;
 use quorate_targets::node::NodeId;
 use std::io;
 use std::sync::mpsc::{self, Receiver, Sender};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc as tasks;
 
 /// The number of threads of the runtime, which proxies, clients and fault injection share.
 const WORKERS: usize = 2;
+/// How long the harness may be suspended. That time counts for all timeouts, and as load.
+const SUSPENSION_MAX: Duration = Duration::from_secs(5);
+const SUSPENDED: &str = "Quorate was suspended for several seconds, for example by Ctrl-Z";
 
 /// Runs the operations of one client thread.
 pub(crate) trait Caller: Send + 'static {
@@ -40,6 +45,8 @@ pub(crate) trait Caller: Send + 'static {
 /// The client threads and the queue of events.
 pub(super) struct ClientThreads {
     epoch: Instant,
+    /// The time until which the harness has run without being suspended.
+    awake: Arc<Mutex<Instant>>,
     /// The channel for the operations of each client thread.
     operations: Vec<tasks::UnboundedSender<Operation>>,
     events: Receiver<WorldEvent>,
@@ -63,7 +70,23 @@ impl ClientThreads {
             interrupt::requested().await;
             let _ = interrupts.send(WorldEvent::Interrupted);
         });
-        Ok(ClientThreads { epoch, operations: Vec::new(), events, sender, runtime })
+        let awake = Arc::new(Mutex::new(Instant::now()));
+        let (last, aborts) = (Arc::clone(&awake), sender.clone());
+        // Not a task, because busy workers would look like a suspension.
+        std::thread::Builder::new().spawn(move || {
+            while Arc::strong_count(&last) > 1 && locked(&last).elapsed() < SUSPENSION_MAX {
+                *locked(&last) = Instant::now();
+                std::thread::sleep(SUSPENSION_MAX / 50);
+            }
+            let _ = aborts.send(WorldEvent::Aborted(SUSPENDED.into()));
+        })?;
+        Ok(ClientThreads { epoch, awake, operations: Vec::new(), events, sender, runtime })
+    }
+
+    /// Fails if the harness has been suspended, even before the event for that has come.
+    pub(super) fn check_awake(&self) -> anyhow::Result<()> {
+        anyhow::ensure!(locked(&self.awake).elapsed() < SUSPENSION_MAX, SUSPENDED);
+        Ok(())
     }
 
     /// Adds a thread for each of these clients.

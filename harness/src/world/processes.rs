@@ -223,6 +223,7 @@ impl World for Processes {
 
     fn failed_restart(&self) -> Option<WorldEvent> {
         let NodeKind::Maelstrom(network) = &self.nodes else { return None };
+        self.threads.check_awake().ok()?;
         let why = "after a restart, it did not answer `init` or `topology`, even without faults";
         let value = protocol::value(&network.starting()?.to_string(), why, None);
         Some(WorldEvent::Noted { f: protocol::NOT_STARTED, value })
@@ -242,6 +243,7 @@ impl World for Processes {
     }
 
     fn check_reach(&self) -> anyhow::Result<()> {
+        self.threads.check_awake()?;
         let NodeKind::External(deployment) = &self.nodes else { return Ok(()) };
         let Some(fleet) = deployment.fleet() else { return Ok(()) };
         fleet.check_reach(|node| deployment.is_down(node))

@@ -154,6 +154,17 @@ fn an_interrupted_run_still_heals_stops_and_checks() {
 }
 
 #[test]
+fn a_suspended_run_is_not_valid() {
+    let bench = Bench::new();
+    let child = running(&bench, &["run", "raft-kv", "--nemesis", "none", "--time-limit", "1m"]);
+    signal(&child, Signal::SIGSTOP);
+    std::thread::sleep(std::time::Duration::from_secs(6));
+    signal(&child, Signal::SIGCONT);
+    let ran = Ran::from(child.wait_with_output().unwrap());
+    assert!(ran.expect(2).stdout.contains("suspended"), "{}", ran.stdout);
+}
+
+#[test]
 fn a_killed_run_leaves_a_history_but_no_nodes() {
     let bench = Bench::new();
     let mut child = running(
