@@ -149,7 +149,7 @@ impl Run {
         if !self.plan.is_simulated() {
             results::write_json(&folder.join(file::BEGAN), &Began::before_now(world.now().0))?;
         }
-        let has_nodes = self.plan.has_nodes();
+        let (has_nodes, is_simulated) = (self.plan.has_nodes(), self.plan.is_simulated());
         let mut interpreter = Interpreter::new(self, world.as_mut(), recorder);
         if interpreter.await_service()? {
             let ms = begun.elapsed().as_millis();
@@ -162,7 +162,8 @@ impl Run {
                 let leader = describe_leader(&state.statuses);
                 let details: Vec<String> = leader.into_iter().chain(recorder.describe()).collect();
                 progress.update(&target, recorder.counts, &details.join("  "));
-                log.write(state)
+                log.write(state)?;
+                if is_simulated { Ok(()) } else { world::cluster::check_space(folder) }
             })?;
         }
         log.write_changes(&world.state())?;

@@ -18,7 +18,7 @@ mod preflight;
 pub(crate) mod tree;
 
 pub use child::{Child, Pipes, SignalScope};
-pub use preflight::preflight;
+pub use preflight::{check_space, preflight};
 
 use crate::world::proxy::Proxies;
 use futures_util::future::{BoxFuture, join_all, try_join_all};

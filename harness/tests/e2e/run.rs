@@ -117,6 +117,27 @@ fn a_full_disk_stops_the_run_before_the_cluster_starts() {
     assert_eq!(left, Vec::<u32>::new(), "nodes were left running");
 }
 
+#[test]
+fn a_disk_that_fills_up_stops_the_run() {
+    let bench = Bench::new();
+    let disk = bench.latest().parent().unwrap().to_owned();
+    std::fs::create_dir_all(&disk).unwrap();
+    let succeeds = |program: &str, args: &[&str]| {
+        let output = std::process::Command::new(program).args(args).arg(&disk).output();
+        output.is_ok_and(|output| output.status.success())
+    };
+    if !succeeds("mount", &["-t", "tmpfs", "-o", "size=40m", "tmpfs"]) {
+        eprintln!("not tried: mounting a small disk needs root");
+        return;
+    }
+    let child = running(&bench, &["run", "raft-kv", "--nemesis", "none"]);
+    std::fs::write(disk.join("ballast"), vec![1_u8; 10 << 20]).unwrap();
+    let ran = Ran::from(child.wait_with_output().unwrap());
+    assert!(succeeds("umount", &["--lazy"]));
+    assert_eq!(ran.code, Some(255), "{}", ran.stderr);
+    assert!(ran.stderr.contains("is full"), "{}", ran.stderr);
+}
+
 /// Starts a run and waits until operations are recorded.
 fn running(bench: &Bench, args: &[&str]) -> std::process::Child {
     let child = bench.spawn(args);

@@ -47,9 +47,15 @@ pub fn preflight(folder: &Path, members: &[NodeId], clients: usize) -> Result<()
     // The file may exist although writing it failed.
     let _ = std::fs::remove_file(&probe);
     written.map_err(|error| to_error(folder, error))?;
-    // If the file system does not report its free space, assume that there is enough.
-    ensure!(!free_bytes(folder).is_ok_and(|free| free < SPACE_MIN), full(folder));
+    check_space(folder)?;
     open_files(members.len(), clients)
+}
+
+/// Fails if the disk is known to be almost full. Nodes run out of space before the harness does,
+/// because they create large files, and cannot use the space that is reserved for root.
+pub fn check_space(folder: &Path) -> Result<()> {
+    ensure!(!free_bytes(folder).is_ok_and(|free| free < SPACE_MIN), full(folder));
+    Ok(())
 }
 
 fn write_probe(path: &Path) -> io::Result<()> {
