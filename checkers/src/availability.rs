@@ -6,7 +6,7 @@
 //! `{"messages":{"all":9,"clients":4,"servers":5}}`. Takes O(n log n) time for n operations.
 
 use crate::figures::{Availability, Figures, Quantiles};
-use crate::final_phase;
+use crate::final_phase::{self, excuse};
 use crate::history::{EventType, EventView, History, OpView};
 use crate::linearizable::describe::describe;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -59,7 +59,7 @@ pub fn check(history: &History, least: f64) -> CheckerReport {
     let is_whole = begin.is_some() || least >= 1.0 || final_phase::disturbance(history).is_none();
     let mut interrupts = final_phase::nemesis_events(history, final_phase::INTERRUPTED);
     let was_aborted = interrupts.any(|event| event.value().as_str().is_some());
-    let is_fair = is_whole && !was_aborted && !history.nemesis().any(final_phase::was_killed);
+    let is_fair = is_whole && !was_aborted && history.nemesis().all(|it| excuse(it).is_none());
     let anomaly = (share < least && is_fair).then(|| unavailable(&failed, count, least));
     let (valid, why) = match &anomaly {
         Some(anomaly) => (Valid::False, Some(anomaly.explanation.clone())),

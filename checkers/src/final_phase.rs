@@ -61,28 +61,30 @@ pub fn unfinished(history: &History) -> Option<String> {
     disturbance(history).or_else(|| end()?.value().as_str().map(str::to_owned))
 }
 
-/// Returns whether an event reports a node that ended because of a signal that only others send:
-/// Quorate had not killed it. Usually the system was out of memory.
-pub(crate) fn was_killed(event: EventView<'_>) -> bool {
-    let reason = event.value().get("reason").and_then(Value::as_str).unwrap_or_default();
-    let status = reason.lines().next().unwrap_or_default();
+/// Explains an event that reports a node that ended through no fault of its own: because of a
+/// signal that only others send, or because a shell could not run its program.
+pub(crate) fn excuse(event: EventView<'_>) -> Option<String> {
+    let field = |name: &str| event.value().get(name).and_then(Value::as_str);
+    let status = field("reason").filter(|_| event.f().as_str() == NODE_DIED)?.lines().next()?;
     // 137 is the status of a shell whose child was killed.
-    let is_signal = status.contains("SIGKILL") || status.ends_with("status: 137");
-    is_signal && event.f().as_str() == NODE_DIED
+    let why = if status.contains("SIGKILL") || status.ends_with("status: 137") {
+        "was killed, but not by Quorate; perhaps the system was out of memory"
+    } else {
+        let cannot_run = matches!(status, "exit status: 126" | "exit status: 127");
+        cannot_run.then_some("could not run a program; perhaps a build has removed it")?
+    };
+    Some(format!("{} {why}", field("node").unwrap_or("a node")))
 }
 
-/// Returns why the run is no fair test of the database: it was cut short, or somebody else killed a
+/// Returns why the run is no fair test of the database: it was cut short, or somebody else ended a
 /// node.
 pub(crate) fn disturbance(history: &History) -> Option<String> {
     let find = |f| nemesis_events(history, f).next();
     if let Some(event) = find(INTERRUPTED) {
         return Some(event.value().as_str().unwrap_or("the run was interrupted").to_owned());
     }
-    if let Some(event) = history.nemesis().find(|event| was_killed(*event)) {
-        let node = event.value().get("node").and_then(Value::as_str).unwrap_or("a node");
-        return Some(format!(
-            "{node} was killed, but not by Quorate; perhaps the system was out of memory"
-        ));
+    if let Some(why) = history.nemesis().find_map(excuse) {
+        return Some(why);
     }
     find(MAIN_PHASE)?;
     match (find(RUN_ENDED), find(FINAL_PHASE)) {

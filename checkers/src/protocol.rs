@@ -13,7 +13,7 @@
 //!
 //! A reply of the wrong form is recorded as the error `malformed-reply` of its operation.
 
-use crate::final_phase::{NODE_DIED, nemesis_events, node, was_killed};
+use crate::final_phase::{NODE_DIED, excuse, nemesis_events, node};
 use crate::history::{EventType, EventView, History, OpView};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -55,7 +55,7 @@ pub fn check(history: &History) -> CheckerReport {
     }));
     // Why the node crashed is reported by the checker `recovery`.
     let dead = nemesis_events(history, NODE_DIED)
-        .find(|event| !was_killed(*event))
+        .find(|event| excuse(*event).is_none())
         .map(|event| format!("{} crashed", field(event, "node")));
     let odd = nemesis_events(history, IGNORED_MESSAGE).next().map(|event| {
         let (node, why) = (field(event, "node"), field(event, "why"));
