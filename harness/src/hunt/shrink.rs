@@ -167,6 +167,9 @@ impl Shrinker<'_> {
         if candidate == self.best {
             return false;
         }
+        if candidate.script.is_none() && candidate.schedule.is_empty() {
+            candidate.nemesis.clear(); // Otherwise it stays "unknown" when its bug is fixed.
+        }
         let first = candidate.seed;
         for other in 0..=self.other_seeds {
             if self.is_over_budget() {

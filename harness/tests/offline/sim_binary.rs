@@ -217,6 +217,20 @@ fn a_shrunk_run_has_no_anomaly_without_its_bug() {
 }
 
 #[test]
+fn a_run_that_is_shrunk_without_a_script_needs_no_faults() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    let sim = "sim events --bug put-over -n 1 -c 24 -t 1 --nemesis pause --seed 1 \
+               --workload-opt streams=1 --workload-opt versions=on --shrink";
+    expect(&run(sim), 1);
+    let plan = file(bench.path(), "results", "minimal.plan.json");
+    let mut plan: Value = serde_json::from_slice(&plan).unwrap();
+    plan["bugs"] = json!([]);
+    fs::write(bench.path().join("correct.json"), plan.to_string()).unwrap();
+    expect(&run("regress correct.json"), 0);
+}
+
+#[test]
 fn orders_that_commit_during_the_drain_are_not_stuck() {
     let bench = tempfile::tempdir().unwrap();
     let sim = "sim saga-orders -c 20 -r 150 -t 3 --nemesis partition,clock --nemesis-aim leader \
