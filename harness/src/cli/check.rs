@@ -259,15 +259,18 @@ fn write_minimal(
     path: &Path,
     small: &History,
     history: &History,
-    request: &Request,
+    Request { claims, .. }: &Request,
     deadline: checking::Deadline,
 ) -> Result<()> {
     super::convert::write_as(path, small, format::Format::Jsonl)?;
     // A few operations may look like those of another type of object, or of the workload `set`.
-    let objects = &request.claims.objects;
+    let objects = &claims.objects;
     let named =
         objects.first().filter(|it| it.name() == "set" || linearizable::guess(small) != *objects);
-    let how = named.map(|object| format!(" with --model {}", object.name())).unwrap_or_default();
+    let mut how = named.map(|it| format!(" with --model {}", it.name())).unwrap_or_default();
+    if claims.guarantees.contains(&&checker::CAUSAL_REVERSE) && !claims.has_stale_reads {
+        how.push_str(" with --workload causal-reverse --model strict-serializable");
+    }
     let (kept, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
     if deadline.left().is_zero() {
         errln!("the time limit ended the shrinking at {kept} of {all}; the history fails{how}");

@@ -231,6 +231,18 @@ fn a_run_that_is_shrunk_without_a_script_needs_no_faults() {
 }
 
 #[test]
+fn a_minimal_history_of_rows_names_the_options_with_which_it_fails() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    let sim = "sim raft-kv -w causal-reverse --bug stale-snapshot -t 200ms --nemesis none --seed 1 \
+               --target-opt isolation=snapshot";
+    expect(&run(sim), 1);
+    let said = String::from_utf8(run("check results/latest --minimal small.jsonl").stderr).unwrap();
+    let options = said.lines().find_map(|line| line.split_once("still fails with ")).unwrap().1;
+    expect(&run(&format!("check small.jsonl {options}")), 1);
+}
+
+#[test]
 fn orders_that_commit_during_the_drain_are_not_stuck() {
     let bench = tempfile::tempdir().unwrap();
     let sim = "sim saga-orders -c 20 -r 150 -t 3 --nemesis partition,clock --nemesis-aim leader \
