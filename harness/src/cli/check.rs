@@ -167,10 +167,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             None => write_text(path, None)?,
         }
     }
-    if args.outputs().any(|path| path == Path::new(STDOUT)) {
-        return Ok(exit_code(verdict.valid));
-    }
     match args.format {
+        _ if args.outputs().any(|path| path == Path::new(STDOUT)) => {}
         Format::Json => match run {
             Some((plan, folder)) => out::json(&VerdictFile::of(verdict, plan, folder))?,
             None => out::json(verdict)?,

@@ -237,10 +237,9 @@ impl Shrinker<'_> {
         self.options();
         self.report_part("nodes");
         let seeds = std::mem::replace(&mut self.other_seeds, NODE_SEEDS);
-        let is_supported = |size: &u16| supports(&self.best.target, *size, &[], [].into());
-        let sizes: Vec<u16> = (1..self.best.nodes).filter(is_supported).collect();
-        for size in sizes {
-            if self.attempt(with_nodes(&self.best, size)) {
+        for size in 1..self.best.nodes {
+            let is_supported = supports(&self.best.target, size, &[], [].into());
+            if is_supported && self.attempt(with_nodes(&self.best, size)) {
                 break;
             }
         }
