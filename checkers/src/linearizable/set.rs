@@ -15,7 +15,7 @@ use super::objects::{bit, has_error, name, no_errors, numeric_functions, set_ope
 use super::options::Unknown;
 use super::values::Numbers;
 use crate::findings::results;
-use crate::history::{EventView, OpView};
+use crate::history::{ADDS, EventView, OpView};
 use crate::model::{Membership, MembershipInput, MembershipOutput};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,9 +24,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// remain if a number that never changes is only an acknowledgement, and if 0 means success.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let group = context.group;
-    let mut adds = results(group.ops(), "add");
+    let mut adds = results(group.ops(), "add").chain(results(group.ops(), "insert"));
     let unnamed = adds.find(|(op, result)| op.input().is_null() && !result.is_null());
-    if let Some((op, _)) = unnamed.filter(|_| group.ops().any(|op| name(&op) == "contains")) {
+    if let Some((op, _)) = unnamed.filter(|_| group.ops().any(|op| !ADDS.contains(&op.verb()))) {
         return Err(malformed_input(&op, "the element to add"));
     }
     let has_bits = group.ops().any(|op| bit(&op).is_some());
