@@ -5,9 +5,7 @@ use super::call::{Call, sorted_events};
 use super::kind::ModelKind;
 use super::options::Options;
 use super::report::check;
-use crate::history::{
-    Builder, Event, EventType, History, HistoryError, Names, Nanos, OpIndex, Process,
-};
+use crate::history::{Event, EventType, History, HistoryError, Names, Nanos, OpIndex, Process};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 
@@ -67,8 +65,8 @@ pub fn check_calls(
 /// Returns the history that a recorder of these calls would have written. Positions become times.
 pub fn history_of(calls: &[Call<Request, Value>]) -> Result<History, HistoryError> {
     let mut names = Names::default();
-    let mut builder = Builder::default();
-    for (at, (time, completes, index)) in sorted_events(calls).into_iter().enumerate() {
+    let events = sorted_events(calls).into_iter().enumerate();
+    History::collect(events.map(|(at, (time, completes, index))| {
         let call = &calls[index];
         let (kind, value) = match (&call.output, completes) {
             (_, false) => (EventType::Invoke, call.input.value.clone()),
@@ -77,7 +75,6 @@ pub fn history_of(calls: &[Call<Request, Value>]) -> Result<History, HistoryErro
         };
         let event = Event::new(Process::Client(call.process), kind, names.get(call.input.f), value);
         let (index, key) = (OpIndex(at as u32), call.input.key.clone());
-        builder.push(Event { index, time: Nanos(time), key, ..event })?;
-    }
-    Ok(builder.finish())
+        Event { index, time: Nanos(time), key, ..event }
+    }))
 }

@@ -103,8 +103,7 @@ pub(super) fn check_filled(
     for anomaly in &mut report.anomalies {
         anomaly.ops =
             anomaly.ops.iter().filter_map(|at| at.0.checked_sub(added)).map(OpIndex).collect();
-        let invoked = |at: &OpIndex| history.op_at(*at).filter(|op| op.invoke.index == *at);
-        let ops: Vec<OpView<'_>> = anomaly.ops.iter().filter_map(invoked).collect();
+        let ops = history.ops_at(&anomaly.ops);
         anomaly.evidence = Evidence::of_operations(ops.first().and_then(OpView::key), &ops);
         anomaly.explanation.push_str(&note);
     }

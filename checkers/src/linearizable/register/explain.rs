@@ -1,7 +1,7 @@
 //! Explains a conflict in a sentence about the operations involved, which are at most four.
 
 use super::calls::{Action, INITIAL, OPEN, RegisterCalls, ValueId};
-use super::versions::{installs, observes};
+use super::versions::{installs, leaves, observes};
 use super::zones::{Conflict, NONE, Zone};
 use crate::final_phase::key_text;
 use crate::history::{EventType, Nanos, OpView};
@@ -97,7 +97,7 @@ impl<'a> Explainer<'a, '_, '_> {
         let writes = others().filter(|(_, call)| installs(call.action).is_some_and(is_same));
         let written = latest_before(writes.map(|(_, call)| (call.invoke, call.complete)));
         let changes = others().filter(|(at, call)| {
-            let left = installs(call.action).or(observes(call.action));
+            let left = leaves(call.action);
             self.op(*at).outcome == EventType::Ok && left.is_some_and(|left| !is_same(left))
         });
         let replaced = latest_before(changes.map(|(_, call)| (call.complete, call.invoke)));

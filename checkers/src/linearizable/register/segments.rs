@@ -92,11 +92,6 @@ pub(super) fn cut(register: &RegisterCalls<'_>) -> Vec<Segment> {
     segments
 }
 
-/// Returns whether a call was refused without reporting the value that it found.
-fn refused(call: &RegisterCall) -> bool {
-    matches!(call.action, Action::Refused(_))
-}
-
 /// Returns all stretches.
 fn stretches(calls: &[RegisterCall]) -> Vec<Stretch> {
     let call = |index: &u32| &calls[*index as usize];
@@ -130,9 +125,7 @@ fn pivot(calls: &[RegisterCall], members: &[u32], crashed: bool) -> Option<u32> 
     })?;
     let (begun, value) = (call(&pivot).invoke, leaves(call(&pivot).action));
     let disturbs = |index: &u32| {
-        *index != pivot
-            && call(index).complete > begun
-            && (refused(call(index)) || leaves(call(index).action) != value)
+        *index != pivot && call(index).complete > begun && leaves(call(index).action) != value
     };
     (!crashed || !members.iter().any(disturbs)).then_some(pivot)
 }
@@ -159,7 +152,7 @@ impl Needs {
         let (mut needs, mut at) = (Needs::default(), 0);
         for call in calls.iter().filter(|call| call.complete != OPEN) {
             at += usize::from(stretches[at].end < call.invoke);
-            if refused(call) {
+            if matches!(call.action, Action::Refused(_)) {
                 needs.refused.push(at);
             } else if let Some(value) = observes(call.action) {
                 needs.observed.entry(value).or_default().push(at);
