@@ -41,7 +41,7 @@ fn main() {
             let shown = path.strip_prefix(&root).unwrap().display().to_string();
             if name.starts_with("elle") {
                 small_ones(&path, &shown);
-            } else if let Ok(loaded) = load::load(Path::new("results"), Some(&path), None) {
+            } else if let Ok(loaded) = load::load_path(&path, None) {
                 let rows = list.lines().filter_map(|line| line.split_once('\t'));
                 let asked = rows.filter(|(file, _)| *file == name);
                 let asked = asked.map(|(_, rest)| rest.split('\t').next().unwrap());

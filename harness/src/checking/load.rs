@@ -85,37 +85,35 @@ impl LoadedHistory {
 /// The file name that means stdin.
 pub const STDIN: &str = "-";
 
-/// Loads a run folder or a history file (`-` is stdin), or the newest run if `named` is `None`.
-/// Only files need a `format`, and only if it cannot be detected.
-pub fn load(
-    results_dir: &Path,
-    named: Option<&Path>,
-    format: Option<Format>,
-) -> Result<LoadedHistory> {
-    let named = named.map(newest);
-    let named = named.as_deref();
-    if let Some(path) = named
-        && !path.is_dir()
-    {
-        if !path.exists() && path != Path::new(STDIN) {
-            return Err(usage_error(format!("{}: no such file or folder", path.display())));
-        }
+/// Loads a history like [`load_path`], or the newest run in `runs` if `named` is `None`.
+pub fn load(runs: &Path, named: Option<&Path>, format: Option<Format>) -> Result<LoadedHistory> {
+    if named.is_none() && !results::is_run(&runs.join("latest")) {
+        let hint = "start one with `quorate run raft-kv`";
+        return Err(usage_error(format!("no runs in {} yet; {hint}", runs.display())));
+    }
+    load_path(named.unwrap_or(runs), format)
+}
+
+/// Loads a run folder or a history file (`-` is stdin). Only files need a `format`, and only if it
+/// cannot be detected.
+pub fn load_path(path: &Path, format: Option<Format>) -> Result<LoadedHistory> {
+    let path: &Path = &newest(path);
+    let why = if !path.exists() && path != Path::new(STDIN) {
+        format!("{}: no such file or folder", path.display())
+    } else if !path.is_dir() {
         return load_file(path, format, None);
-    }
-    let other = named.filter(|path| !results::is_run(path));
-    if let Some(ParsedHistory { history, notes }) = other.map(read_folder).transpose()?.flatten() {
+    } else if results::is_run(path) {
+        return load_run(&results::resolve(path));
+    } else if let Some(ParsedHistory { history, notes }) = read_folder(path)? {
         return Ok(LoadedHistory { history, plan: None, folder: None, notes, missing: Vec::new() });
-    }
-    if let Some(file) = other.and_then(jepsen_history) {
+    } else if let Some(file) = jepsen_history(path) {
         return load_file(&file, format, None);
-    }
-    if let Some(report) = other.and_then(first_report) {
-        let report = report.display();
-        return Err(usage_error(format!("name the folder of one etcd report, such as {report}")));
-    }
-    let folder =
-        results::find(results_dir, named).map_err(|error| usage_error(format!("{error:#}")))?;
-    load_run(&folder)
+    } else if let Some(report) = first_report(path) {
+        format!("name the folder of one etcd report, such as {}", report.display())
+    } else {
+        format!("{} is not a run folder: it contains no {}", path.display(), file::HISTORY)
+    };
+    Err(usage_error(why))
 }
 
 /// Follows the link to the newest run, if the path has one, as our results and Jepsen's store do.
@@ -127,17 +125,16 @@ fn newest(path: &Path) -> PathBuf {
 /// Loads a history like [`load`], applies its `init` operations, and starts the clock of its check.
 /// Returns `None` if the time is up before that is done.
 pub fn to_check(
-    results_dir: &Path,
     path: &Path,
     format: Option<Format>,
     timeout: Duration,
 ) -> Result<Option<(LoadedHistory, Deadline)>> {
     let is_stream = path == Path::new(STDIN) || path.exists() && !path.is_file() && !path.is_dir();
-    let (results_dir, path) = (results_dir.to_owned(), path.to_owned());
+    let path = path.to_owned();
     let (loaded, deadline) = Deadline::begin(timeout, move |pause| -> Result<LoadedHistory> {
         // A pipe may come from a test that is still running, so the clock starts at its end.
         let mut loaded = match is_stream.then_some(pause) {
-            None => load(&results_dir, Some(&path), format)?,
+            None => load_path(&path, format)?,
             pause => load_file(&path, format, pause)?,
         };
         loaded.history.apply_setup();

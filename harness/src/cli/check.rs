@@ -126,7 +126,7 @@ enum VariantName {
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     args.validate()?;
-    let read = load::to_check(Path::new("results"), &args.history, args.input.from, args.timeout)?;
+    let read = load::to_check(&args.history, args.input.from, args.timeout)?;
     let Some((mut loaded, deadline)) = read else {
         let verdict = checking::undecided(format!("{LATE} before the history was read."));
         for path in args.outputs() {

@@ -131,7 +131,7 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
 fn recorded(args: &Args, path: &Path) -> Result<Column> {
     args.html.iter().try_for_each(|page| load::protect(path, page))?;
     let late = || usage_error(format!("{} was not read in time; raise --timeout", path.display()));
-    let read = load::to_check(&args.options.output.results, path, args.input.from, args.timeout)?;
+    let read = load::to_check(path, args.input.from, args.timeout)?;
     let (mut loaded, deadline) = read.ok_or_else(late)?;
     args.input.apply(&mut loaded)?;
     if let Some(why) = loaded.unclear() {

@@ -42,7 +42,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         return Err(usage_error("cannot infer the format of OUT from its name; set it with --to"));
     };
     load::protect(&args.input, &args.output)?;
-    let loaded = load::load(Path::new("results"), Some(&args.input), args.from)?;
+    let loaded = load::load_path(&args.input, args.from)?;
     loaded.print_notes();
     write_as(&args.output, &loaded.history, to)?;
     if args.output != Path::new(STDOUT) {

@@ -275,23 +275,13 @@ pub fn is_run(path: &Path) -> bool {
     path.is_dir() && path.join(file::HISTORY).is_file()
 }
 
-/// Returns the run folder that the user named, or the newest one in `results`.
-pub fn find(results: &Path, named: Option<&Path>) -> Result<PathBuf> {
-    let path = named.map_or_else(|| results.join("latest"), Path::to_path_buf);
-    if is_run(&path) {
-        // Resolve `latest`, so that messages name the run itself.
-        let Ok(full) = fs::canonicalize(&path) else { return Ok(path) };
-        // A path below the current directory is returned relative to it.
-        let here = std::env::current_dir().unwrap_or_default();
-        let below = full.strip_prefix(&here).ok().filter(|_| full != here);
-        return Ok(below.unwrap_or(&full).to_owned());
-    }
-    match named {
-        Some(_) => {
-            bail!("{} is not a run folder: it contains no {}", path.display(), file::HISTORY)
-        }
-        None => bail!("no runs in {} yet; start one with `quorate run raft-kv`", results.display()),
-    }
+/// Resolves links such as `latest`, so that messages name the run itself. A path below the current
+/// directory is returned relative to it.
+pub fn resolve(path: &Path) -> PathBuf {
+    let Ok(full) = fs::canonicalize(path) else { return path.to_owned() };
+    let here = std::env::current_dir().unwrap_or_default();
+    let below = full.strip_prefix(&here).ok().filter(|_| full != here);
+    below.unwrap_or(&full).to_owned()
 }
 
 /// Writes a value to a file of the run, as pretty-printed JSON.

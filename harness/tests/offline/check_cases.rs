@@ -58,7 +58,7 @@ fn converted(history: &History, format: Format) -> History {
 }
 
 fn verdict(path: &Path) -> Valid {
-    let loaded = load::load(Path::new("results"), Some(path), None).unwrap();
+    let loaded = load::load_path(path, None).unwrap();
     let again = converted(&loaded.history, Format::Edn);
     assert_eq!(again.events(), loaded.history.events(), "{}", path.display());
     let request =
