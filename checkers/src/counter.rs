@@ -111,11 +111,7 @@ pub fn check(history: &History) -> CheckerReport {
 
 /// Checks whether some of the `amounts` add up to `sum`, as exactly as [`check`] does.
 pub fn is_subset_sum(sum: i128, amounts: &[i64]) -> bool {
-    let mut sums = Sums::of(0);
-    for amount in amounts {
-        sums.may_add(i128::from(*amount));
-    }
-    sums.has(sum)
+    Sums::of(0, amounts.iter().copied().map(i128::from)).has(sum)
 }
 
 /// Returns the value of a counter from the result of a read.
@@ -168,7 +164,7 @@ fn within_bounds(
     findings: &mut Findings,
 ) {
     let mut adds = group.ops().filter_map(|op| Some((op.invoke.index, added(&op)?))).peekable();
-    let (mut sums, mut begun) = (Sums::of(initial), 0);
+    let (mut sums, mut begun) = (Sums::of(initial, []), 0);
     let ended = reads.iter().filter_map(|(op, count)| Some((op.end()?, op, *count)));
     let mut reads: Vec<(OpIndex, &OpView<'_>, i128)> = ended.collect();
     reads.sort_unstable_by_key(|(end, ..)| *end);
@@ -211,11 +207,7 @@ impl Possible {
             adds.filter_map(|op| added(&op)).filter(|by| *by != 0)
         };
         let certain = initial + ended(true).sum::<i128>();
-        let mut sums = Sums::of(certain);
-        for by in ended(false) {
-            sums.may_add(by);
-        }
-        Possible { certain, crashed: ended(false).count(), sums }
+        Possible { certain, crashed: ended(false).count(), sums: Sums::of(certain, ended(false)) }
     }
 
     fn explain(&self, read: &OpView<'_>, node: &str, count: i128) -> String {

@@ -6,7 +6,7 @@ use crate::evidence::Evidence;
 use crate::figures::Figures;
 use crate::history::OpIndex;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A violation that a checker found, with the operations that show it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -105,10 +105,8 @@ impl Verdict {
             .find_map(|report| report.why.clone());
         let anomalies: Vec<Anomaly> =
             checkers.values().flat_map(|report| report.anomalies.iter().cloned()).collect();
-        let mut anomaly_types: Vec<String> =
-            anomalies.iter().map(|anomaly| anomaly.kind.clone()).collect();
-        anomaly_types.sort();
-        anomaly_types.dedup();
+        let kinds: BTreeSet<_> = anomalies.iter().map(|anomaly| anomaly.kind.clone()).collect();
+        let anomaly_types = Vec::from_iter(kinds);
         let mut models: BTreeMap<String, Valid> = BTreeMap::new();
         for (name, valid) in checkers.values().flat_map(|report| &report.models) {
             let known = models.entry(name.clone()).or_insert(*valid);

@@ -25,8 +25,12 @@ enum SumSet {
 }
 
 impl Sums {
-    pub(super) fn of(certain: i128) -> Sums {
-        Sums { low: certain, high: certain, within: SumSet::All, moved: 0 }
+    pub(super) fn of(certain: i128, others: impl IntoIterator<Item = i128>) -> Sums {
+        let mut sums = Sums { low: certain, high: certain, within: SumSet::All, moved: 0 };
+        for by in others {
+            sums.may_add(by);
+        }
+        sums
     }
 
     /// Returns the smallest and the largest sum.

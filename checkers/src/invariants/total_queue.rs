@@ -141,14 +141,11 @@ impl<'a> Queue<'a> {
                 }
                 "dequeue" => queue.dequeue(op, value),
                 "drain" => queue.drain(op, value, findings),
-                _ => {
-                    let end = match op.outcome {
-                        EventType::Ok => Some(end(&op)),
-                        EventType::Fail => None,
-                        _ => Some(OpIndex::NEVER),
-                    };
-                    queue.redriven = queue.redriven.max(end);
-                }
+                _ => match op.outcome {
+                    EventType::Ok => queue.redriven = queue.redriven.max(op.end()),
+                    EventType::Fail => {}
+                    _ => queue.redriven = Some(OpIndex::NEVER),
+                },
             }
         }
         for (op, value) in unclear {
