@@ -98,19 +98,20 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
         findings.detail(&format!("total{}", of_key(group.key)), &Value::integer(bank.total));
     }
     if rules.total.is_none() && is_total_untested(history, &reads) {
-        let why = "no transfer began between two reads, so pass --workload-opt total=N";
+        let why = "no successful transfer began between two reads; pass --workload-opt total=N";
         findings.undecided(|| why.to_owned());
     }
     findings.report(reads.len(), "no read returned any balances")
 }
 
-/// Checks whether only the `reads` at these positions define the total, and all transfers began
-/// before or after them. They would then agree even if the transfers lost money.
+/// Checks whether only the `reads` at these positions define the total, and all transfers failed
+/// or began before or after them. They would then agree even if the transfers lost money.
 fn is_total_untested(history: &History, reads: &BTreeSet<usize>) -> bool {
     let (Some(first), Some(last)) = (reads.first(), reads.last()) else { return false };
-    let all = |f: &'static str| history.ops().filter(move |op| op.verb() == f);
+    let all =
+        |f: &'static str| history.ops().filter(move |op| op.verb() == f && op.outcome != Fail);
     history.initial().is_null()
-        && all("open").all(|op| op.outcome == Fail)
+        && all("open").next().is_none()
         && history.names().contains("transfer")
         && !all("transfer").any(|op| (*first..*last).contains(&op.position))
 }
