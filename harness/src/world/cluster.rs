@@ -45,9 +45,9 @@ pub trait Launch: Send + Sync {
     /// Returns the nodes.
     fn members(&self) -> &[NodeId];
 
-    /// Returns whether nodes start in turn, each when the start of the previous one has returned.
-    fn one_by_one(&self) -> bool {
-        false
+    /// Returns how many nodes start at the same time. The next wait until those starts return.
+    fn group_size(&self) -> usize {
+        usize::MAX
     }
 
     /// Starts a process of `node` and waits until it is ready. `incarnation` counts the processes
@@ -188,17 +188,12 @@ impl Cluster {
     ) -> Result<Cluster, ClusterError> {
         let mut cluster = Cluster { launch, exits, nodes: BTreeMap::new() };
         let members = cluster.members().to_vec();
-        for group in members.chunks(cluster.group_size()) {
+        for group in members.chunks(cluster.launch.group_size()) {
             let started =
                 try_join_all(group.iter().map(|node| cluster.start_node(*node, 1))).await?;
             cluster.nodes.extend(group.iter().copied().zip(started));
         }
         Ok(cluster)
-    }
-
-    /// Returns how many nodes start at the same time.
-    fn group_size(&self) -> usize {
-        if self.launch.one_by_one() { 1 } else { usize::MAX }
     }
 
     async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Member, ClusterError> {
@@ -274,7 +269,7 @@ impl Cluster {
             starts.push((*node, member.incarnation));
         }
         let mut result = ActionResult::default();
-        for group in starts.chunks(self.group_size()) {
+        for group in starts.chunks(self.launch.group_size()) {
             let started = group.iter().map(|(node, number)| self.start_node(*node, *number));
             let started = join_all(started).await;
             for (&(node, _), member) in group.iter().zip(started) {

@@ -55,7 +55,7 @@ impl Network {
     fn affected(&self) -> u64 {
         match self {
             Network::Local(links) => links.disturbed(),
-            Network::Remote(faults) => faults.affected(),
+            Network::Remote(faults) => faults.affected,
         }
     }
 }

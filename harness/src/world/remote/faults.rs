@@ -42,7 +42,8 @@ pub struct Faults {
     grudge: Grudge,
     /// The nodes whose packets are disturbed, and how.
     disturbed: (Vec<NodeId>, Packet),
-    affected: u64,
+    /// The number of packets of the database that faults have affected so far.
+    pub(in crate::world) affected: u64,
     /// How long the datagrams took when no link was cut.
     latency: Duration,
 }
@@ -87,11 +88,6 @@ impl Faults {
     pub async fn shape(&mut self, nodes: &[NodeId], packet: Packet) -> Result<()> {
         self.disturbed = (nodes.to_vec(), packet);
         self.apply().await
-    }
-
-    /// Returns the number of packets of the database that faults have affected so far.
-    pub fn affected(&self) -> u64 {
-        self.affected
     }
 
     /// Applies the active faults, and checks that they are in effect.

@@ -295,8 +295,8 @@ impl Launch for Deployment {
         &self.0.members
     }
 
-    fn one_by_one(&self) -> bool {
-        self.0.file.one_by_one
+    fn group_size(&self) -> usize {
+        if self.0.file.one_by_one { 1 } else { usize::MAX }
     }
 
     fn start(&self, node: NodeId, incarnation: u32) -> BoxFuture<'_, Result<Child, ClusterError>> {
