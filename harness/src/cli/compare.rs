@@ -229,7 +229,7 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         machine::keep_network();
     }
     let mut run_options = args.options.clone();
-    let (mut plans, mut options) = (Vec::new(), BTreeMap::new());
+    let (mut plans, mut options) = (Vec::new(), BTreeMap::<String, String>::new());
     let mut first: Option<(String, u16)> = None;
     for configuration in configurations {
         let target = &configuration.target;
@@ -263,8 +263,12 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
     }
     // Every target gets the workload options that any of them needs. Otherwise a target without
     // compare-and-set, for example, would spend its run on refusing the operations of another one.
-    let run = |(plan, file)| Run::new(Plan { workload_options: options.clone(), ..plan }, file);
-    plans.into_iter().map(run).collect()
+    // Optional features are not shared: a client that ignores versions would seem to violate them.
+    options.retain(|name, _| !matches!(name.as_str(), "versions" | "views" | "dead-letters"));
+    for (plan, _) in &mut plans {
+        plan.workload_options.extend(options.clone());
+    }
+    plans.into_iter().map(|(plan, file)| Run::new(plan, file)).collect()
 }
 
 /// Runs all targets, each with and without faults. The first run generates the operations, and

@@ -394,6 +394,24 @@ fn compared_files_share_their_times_and_keep_the_data_of_servers_without_start()
     assert!(bench.latest().join("nodes/n1/data/db").exists());
 }
 
+/// A client that ignores the expected version of an append would seem to violate it.
+#[test]
+fn compared_files_do_not_share_optional_features() {
+    let bench = Bench::new();
+    let client = r#"sed -u -e '/poll/c{"type":"ok","value":[]}' -e 'c{"type":"fail"}'"#;
+    for (name, own) in [("a.toml", "versions = 'on', views = 'on'"), ("b.toml", "streams = 2")] {
+        let file = format!(
+            "client = {client:?}\npromises = {{ feed = 'feed' }}\nworkload_options = {{ {own} }}"
+        );
+        std::fs::write(bench.folder.path().join(name), file).unwrap();
+    }
+    let args = "compare --targets a.toml,b.toml -t 200ms --recovery 200ms --nemesis none";
+    bench.quorate(&args.split(' ').collect::<Vec<_>>()).expect(0);
+    let plan = std::fs::read(bench.latest().join("plan.json")).unwrap();
+    let plan: Value = serde_json::from_slice(&plan).unwrap();
+    assert_eq!(plan["workload_options"].to_string(), r#"{"streams":"2"}"#);
+}
+
 /// `program` is replaced, so the database need not be installed.
 #[test]
 fn known_databases_bring_their_clients() {
