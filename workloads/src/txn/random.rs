@@ -58,11 +58,8 @@ pub(crate) fn workload(
     seed: Seed,
     nodes: &[NodeId],
 ) -> Constructed {
-    let (least, most) = if style == Style::Mini {
-        (1, 2)
-    } else {
-        (options.number(&MIN_TXN_LENGTH, 1, 1_000)?, options.number(&MAX_TXN_LENGTH, 1, 1_000)?)
-    };
+    let least = options.number(&MIN_TXN_LENGTH, 1, 1_000)?;
+    let most = if style == Style::Mini { 2 } else { options.number(&MAX_TXN_LENGTH, 1, 1_000)? };
     if least > most {
         return Err(OptionError("`min-txn-length` is above `max-txn-length`".into()));
     }

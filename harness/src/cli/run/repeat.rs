@@ -36,7 +36,6 @@ pub(in crate::cli) struct Tally {
     begun: Instant,
     /// One JSON object per run.
     runs: Vec<serde_json::Value>,
-    counts: BTreeMap<Valid, usize>,
     /// How often each anomaly was found, and which checkers could not decide.
     failures: BTreeMap<String, usize>,
     /// The worst verdict, which decides the exit code; among equals the first.
@@ -45,20 +44,13 @@ pub(in crate::cli) struct Tally {
 
 impl Tally {
     pub(in crate::cli) fn new() -> Tally {
-        Tally {
-            begun: Instant::now(),
-            runs: Vec::new(),
-            counts: BTreeMap::new(),
-            failures: BTreeMap::new(),
-            worst: None,
-        }
+        Tally { begun: Instant::now(), runs: Vec::new(), failures: BTreeMap::new(), worst: None }
     }
 
     /// Counts a run, and prints its verdict: in full if it is invalid, else as a line that begins
     /// with `name`. Returns whether this is the worst run so far.
     pub(in crate::cli) fn add(&mut self, name: &str, done: &FinishedRun, format: Format) -> bool {
         let (plan, verdict) = (&done.plan, &done.verdict);
-        *self.counts.entry(verdict.valid).or_default() += 1;
         for failure in failures(verdict) {
             *self.failures.entry(failure).or_default() += 1;
         }
@@ -110,7 +102,10 @@ impl Tally {
     /// Describes the results: `14 runs: 13 valid and 1 invalid, in 288 s (stale-read: 1 of 14)`.
     fn describe(&self) -> String {
         let runs = self.runs.len();
-        let count = |valid| Some(format!("{} {}", self.counts.get(&valid)?, text::verdict(valid)));
+        let count = |valid: Valid| {
+            let count = self.runs.iter().filter(|run| run["valid"] == json!(valid)).count();
+            (count > 0).then(|| format!("{count} {}", text::verdict(valid)))
+        };
         let counts = [Valid::True, Valid::False, Valid::Unknown].into_iter().filter_map(count);
         let counts: Vec<String> = counts.collect();
         let failures =
