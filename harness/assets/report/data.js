@@ -64,16 +64,11 @@ const decode = (bytes, names, { array, sums }) => {
 
 /** Returns the texts, each of which is decoded on demand. */
 const texts = (bytes) => {
-  const places = [];
+  const places = [], length = [0];
   for (let at = 0; at < bytes.length; ) {
-    let length = 0, scale = 1, byte;
-    do {
-      byte = bytes[at++];
-      length += (byte & 127) * scale;
-      scale *= 128;
-    } while (byte & 128);
-    places.push(at, at + length);
-    at += length;
+    at = column(bytes, at, length, false);
+    places.push(at, at + length[0]);
+    at += length[0];
   }
   const decoder = new TextDecoder();
   return {

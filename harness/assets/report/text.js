@@ -19,13 +19,10 @@ const moment = (ns, decimals = 3) => (data.timed ? `${(ns / 1e9).toFixed(decimal
 
 const byId = (id) => document.getElementById(id);
 
-/** Creates an element with attributes or listeners, and with elements or texts as children. */
+/** Creates an element with attributes, and with elements or texts as children. */
 const el = (name, attributes = {}, ...children) => {
   const element = document.createElement(name);
-  for (const [key, value] of Object.entries(attributes)) {
-    if (key.startsWith('on')) element.addEventListener(key.slice(2), value);
-    else element.setAttribute(key, value);
-  }
+  for (const [key, value] of Object.entries(attributes)) element.setAttribute(key, value);
   element.append(...children);
   return element;
 };
