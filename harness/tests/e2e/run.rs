@@ -5,6 +5,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use quorate_targets::bugs::{self, Bug};
 use std::io::{BufRead, BufReader};
+use std::path::Path;
 
 #[test]
 fn a_correct_cluster_passes_under_real_faults() {
@@ -95,30 +96,8 @@ fn caught(bench: &Bench, entry: &bugs::Entry, seed: u32) -> bool {
     true
 }
 
-#[test]
-fn a_full_disk_stops_the_run_before_the_cluster_starts() {
-    let bench = Bench::new();
-    let disk = bench.folder.path().join("disk");
-    std::fs::create_dir(&disk).unwrap();
-    let mounted = std::process::Command::new("mount")
-        .args(["-t", "tmpfs", "-o", "size=1m", "tmpfs"])
-        .arg(&disk)
-        .output();
-    if !mounted.is_ok_and(|output| output.status.success()) {
-        eprintln!("not tried: mounting a small disk needs root");
-        return;
-    }
-    let ran = bench.quorate(&["run", "raft-kv", "--results", "disk", "-t", "1s"]);
-    let left = processes_of(bench.folder.path());
-    let unmounted = std::process::Command::new("umount").arg(&disk).status().unwrap();
-    assert!(unmounted.success());
-    assert_eq!(ran.code, Some(255), "{}", ran.stderr);
-    assert!(ran.stderr.contains("full") && ran.stderr.contains("--results"), "{}", ran.stderr);
-    assert_eq!(left, Vec::<u32>::new(), "nodes were left running");
-}
-
-#[test]
-fn a_disk_that_fills_up_stops_the_run() {
+/// Mounts a small disk for the results, and expects `run` to end because it is full.
+fn expect_full_disk(size: &str, run: impl FnOnce(&Bench, &Path) -> Ran) {
     let bench = Bench::new();
     let disk = bench.latest().parent().unwrap().to_owned();
     std::fs::create_dir_all(&disk).unwrap();
@@ -126,16 +105,34 @@ fn a_disk_that_fills_up_stops_the_run() {
         let output = std::process::Command::new(program).args(args).arg(&disk).output();
         output.is_ok_and(|output| output.status.success())
     };
-    if !succeeds("mount", &["-t", "tmpfs", "-o", "size=40m", "tmpfs"]) {
+    if !succeeds("mount", &["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"]) {
         eprintln!("not tried: mounting a small disk needs root");
         return;
     }
-    let child = running(&bench, &["run", "raft-kv", "--nemesis", "none"]);
-    std::fs::write(disk.join("ballast"), vec![1_u8; 10 << 20]).unwrap();
-    let ran = Ran::from(child.wait_with_output().unwrap());
-    assert!(succeeds("umount", &["--lazy"]));
+    let ran = run(&bench, &disk);
+    // Fails as long as a process uses the disk. Killed nodes may need a moment to end.
+    wait_for("an unused disk", || succeeds("umount", &[]));
     assert_eq!(ran.code, Some(255), "{}", ran.stderr);
-    assert!(ran.stderr.contains("is full"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("is full") && ran.stderr.contains("--results"), "{}", ran.stderr);
+}
+
+#[test]
+fn a_full_disk_stops_the_run_before_the_cluster_starts() {
+    expect_full_disk("1m", |bench, _| {
+        let ran = bench.quorate(&["run", "raft-kv", "-t", "1s"]);
+        assert_eq!(processes_of(bench.folder.path()), Vec::<u32>::new(), "nodes were left running");
+        assert!(!ran.stderr.contains("ready after"), "{}", ran.stderr);
+        ran
+    });
+}
+
+#[test]
+fn a_disk_that_fills_up_stops_the_run() {
+    expect_full_disk("40m", |bench, disk| {
+        let child = running(bench, &["run", "raft-kv", "--nemesis", "none"]);
+        std::fs::write(disk.join("ballast"), vec![1_u8; 10 << 20]).unwrap();
+        Ran::from(child.wait_with_output().unwrap())
+    });
 }
 
 /// Starts a run and waits until operations are recorded.
