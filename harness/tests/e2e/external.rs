@@ -294,6 +294,7 @@ fn errors_in_target_files_are_reported_before_the_load() {
         ),
         (format!("{sleeps}client = 'c {{ip}}:{{port}}'\noptions.port = {port}"), &["taken"]),
         (format!("start = 'no-such-db'\nrestart = true\n{client}"), &["n1", "exit status: 127"]),
+        (format!("start = '/dev/null'\nrestart = true\n{client}"), &["n1", "exit status: 126"]),
         // The node ends after it counted as ready, and while the client still waits for it.
         (
             "start = 'sleep 0.5; echo bad flag >&2; exit 3'\nclient = 'cat > /dev/null'".into(),
