@@ -122,8 +122,8 @@ fn newest(path: &Path) -> PathBuf {
     if link.is_dir() { link } else { path.to_owned() }
 }
 
-/// Loads a history like [`load`], applies its `init` operations, and starts the clock of its check.
-/// Returns `None` if the time is up before that is done.
+/// Loads a history like [`load_path`], applies its `init` operations, and starts the clock of its
+/// check. Returns `None` if the time is up before that is done.
 pub fn to_check(
     path: &Path,
     format: Option<Format>,

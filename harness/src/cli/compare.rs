@@ -326,7 +326,8 @@ fn plan(
 }
 
 /// Carries out a run and checks its models. Also returns whether it satisfies the strongest one, or
-/// passes the workload's own check if no model applies.
+/// passes the workload's own check if no model applies. If recorded operations may have tested too
+/// little, the target also runs with its own load, and the worse run counts.
 fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column, Valid)> {
     ensure!(!interrupt::is_requested(), StartError::Interrupted);
     let file = run.subject.file().cloned();
@@ -344,9 +345,11 @@ fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column
     // Recorded clients are idle wherever a fault made the first target wait, which hides anomalies.
     let has_faults = !done.plan.schedule.is_empty();
     if done.plan.script.is_some() && has_faults && done.verdict.valid != Valid::False {
-        let rank = |of: [Valid; 2]| (of.map(|it| it == Valid::False), of[0] == Valid::Unknown);
+        let severity = |verdict: Valid, model: Valid| {
+            (verdict == Valid::False, model == Valid::False, verdict == Valid::Unknown)
+        };
         let (again, shown, model) = carry_out(args, own, column.name.clone())?;
-        if rank([again.verdict.valid, model]) > rank([done.verdict.valid, consistent]) {
+        if severity(again.verdict.valid, model) > severity(done.verdict.valid, consistent) {
             return Ok((again, shown, model));
         }
     }

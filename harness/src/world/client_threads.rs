@@ -56,6 +56,25 @@ pub(super) struct ClientThreads {
     pub(super) runtime: Runtime,
 }
 
+/// Returns a time that follows the clock until it is dropped, or until a suspension ends the run.
+fn watch_for_suspension(events: Sender<WorldEvent>) -> io::Result<Arc<Mutex<Instant>>> {
+    let awake = Arc::new(Mutex::new(Instant::now()));
+    let watched = Arc::downgrade(&awake);
+    // Not a task, because busy workers would look like a suspension.
+    std::thread::Builder::new().spawn(move || {
+        while let Some(awake) = watched.upgrade() {
+            let now = Instant::now();
+            if now.duration_since(*locked(&awake)) >= SUSPENSION_MAX {
+                let _ = events.send(WorldEvent::Aborted(SUSPENDED.into()));
+                break;
+            }
+            *locked(&awake) = now;
+            std::thread::sleep(SUSPENSION_MAX / 50);
+        }
+    })?;
+    Ok(awake)
+}
+
 impl ClientThreads {
     /// Creates a queue without client threads. Time counts from `epoch`.
     pub(super) fn new(epoch: Instant) -> io::Result<Self> {
@@ -70,16 +89,7 @@ impl ClientThreads {
             interrupt::requested().await;
             let _ = interrupts.send(WorldEvent::Interrupted);
         });
-        let awake = Arc::new(Mutex::new(Instant::now()));
-        let (last, aborts) = (Arc::clone(&awake), sender.clone());
-        // Not a task, because busy workers would look like a suspension.
-        std::thread::Builder::new().spawn(move || {
-            while Arc::strong_count(&last) > 1 && locked(&last).elapsed() < SUSPENSION_MAX {
-                *locked(&last) = Instant::now();
-                std::thread::sleep(SUSPENSION_MAX / 50);
-            }
-            let _ = aborts.send(WorldEvent::Aborted(SUSPENDED.into()));
-        })?;
+        let awake = watch_for_suspension(sender.clone())?;
         Ok(ClientThreads { epoch, awake, operations: Vec::new(), events, sender, runtime })
     }
 
