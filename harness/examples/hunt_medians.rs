@@ -77,13 +77,13 @@ fn one(entry: &Entry, number: u64, strategy: Strategy) -> Result<(u64, f64, Opti
         strategy,
         shard: hunt::shard::Shard::WHOLE,
     };
-    let interrupt = interrupt::listen()?;
+    interrupt::listen()?;
     let begun = Instant::now();
-    let tally = hunt::hunt(&options, interrupt, &mut |_| {})?;
+    let tally = hunt::hunt(&options, &mut |_| {})?;
     let seconds = begun.elapsed().as_secs_f64();
     let shrunk = match (tally.failures.first(), strategy) {
         (Some(found), Strategy::Random) => {
-            Some(shrink(&found.plan, Budget::default(), interrupt, &mut |_, _, _| {})?)
+            Some(shrink(&found.plan, Budget::default(), &mut |_, _, _| {})?)
         }
         _ => None,
     };

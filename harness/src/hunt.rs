@@ -16,6 +16,7 @@ pub mod trial;
 use crate::checking::checks_only_success;
 use crate::plan::Plan;
 use crate::plan::nemesis::FaultKind;
+use crate::terminal::interrupt;
 use anyhow::Result;
 use novelty::Corpus;
 use parameters::FixedParameters;
@@ -26,7 +27,7 @@ use serde::{Deserialize, Serialize};
 use shard::Shard;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use trial::Failure;
 
@@ -106,18 +107,11 @@ pub struct Tally {
     pub failures: Vec<FailedRun>,
 }
 
-/// Hunts for failures. Calls `report` with the results after each batch; `interrupt` ends the hunt
-/// early.
-pub fn hunt(
-    options: &Options,
-    interrupt: &AtomicBool,
-    report: &mut dyn FnMut(&Tally),
-) -> Result<Tally> {
+/// Hunts for failures. Calls `report` with the results after each batch. An interrupt ends it.
+pub fn hunt(options: &Options, report: &mut dyn FnMut(&Tally)) -> Result<Tally> {
     let begun = Instant::now();
-    let is_over = || {
-        interrupt.load(Ordering::Relaxed)
-            || options.time.is_some_and(|time| begun.elapsed() >= time)
-    };
+    let is_over =
+        || interrupt::is_requested() || options.time.is_some_and(|time| begun.elapsed() >= time);
     let mut tally = Tally::default();
     let faults = options.fixed.faults.as_deref().unwrap_or(FaultKind::ALL);
     let seed = |run: u64| Seed(options.from.wrapping_add(options.shard.number(run)));

@@ -148,15 +148,13 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 }
 
 fn simulate(args: &Args, options: &Options) -> Result<Findings> {
-    let interrupt = interrupt::listen()?;
+    interrupt::listen()?;
     let begun = Instant::now();
     let mut progress = Progress::new(args.output.quiet);
     let share = options.runs.map(|runs| options.shard.share(runs));
     let runs = share.map_or("runs".to_owned(), |runs| text::count(runs as usize, "run"));
     progress.print_line(&format!("simulating {runs} of {}", options.fixed.target));
-    let tally = hunt::hunt(options, interrupt, &mut |tally| {
-        progress.show(&so_far(tally, share, begun));
-    })?;
+    let tally = hunt::hunt(options, &mut |tally| progress.show(&so_far(tally, share, begun)))?;
     progress.finish();
     let incomplete = if interrupt::is_requested() { vec![options.shard] } else { Vec::new() };
     Ok(Findings { tally, took: begun.elapsed(), incomplete })
@@ -265,13 +263,13 @@ pub(super) fn reduce(
     FinishedRun { plan, folder, .. }: &FinishedRun,
     quiet: bool,
 ) -> Result<ShrunkRun> {
-    let interrupt = interrupt::listen()?;
+    interrupt::listen()?;
     let mut progress = Progress::new(quiet);
     let mut report = |part: &str, runs: u32, size: Size| {
         let runs = text::count(runs as usize, "run");
         progress.show(&format!("shrinking {part}: {runs}, {}", describe_size(size)));
     };
-    let mut shrunk = shrink::shrink(plan, shrink::Budget::default(), interrupt, &mut report)?;
+    let mut shrunk = shrink::shrink(plan, shrink::Budget::default(), &mut report)?;
     progress.finish();
     let path = folder.join(file::MINIMAL);
     shrunk.plan.command = command::about("sim --plan", &path);

@@ -14,6 +14,7 @@ use crate::plan::Plan;
 use crate::plan::nemesis::{Action, Scheduled, pairs};
 use crate::plan::script::Script;
 use crate::run::Run;
+use crate::terminal::interrupt;
 use anyhow::{Result, bail};
 use quorate_checkers::ddmin::ddmin;
 use quorate_checkers::final_phase;
@@ -23,7 +24,6 @@ use quorate_targets::seed::Seed;
 use quorate_targets::sim::{self, Conditions, Delay, Detail};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// A function that copies a part of the conditions.
@@ -90,7 +90,6 @@ struct Shrinker<'a> {
     runs: u32,
     budget: Budget,
     begun: Instant,
-    interrupt: &'a AtomicBool,
     report: &'a mut dyn FnMut(&str, u32, Size),
 }
 
@@ -99,7 +98,6 @@ struct Shrinker<'a> {
 pub fn shrink(
     plan: &Plan,
     budget: Budget,
-    interrupt: &AtomicBool,
     report: &mut dyn FnMut(&str, u32, Size),
 ) -> Result<ShrunkRun> {
     let trial = trial::carry_out(plan, Detail::Digest)?;
@@ -114,7 +112,6 @@ pub fn shrink(
         runs: 1,
         budget,
         begun: Instant::now(),
-        interrupt,
         report,
     };
     let script = Script::record(&trial.history, plan.concurrency);
@@ -159,7 +156,7 @@ impl Shrinker<'_> {
     fn is_over_budget(&self) -> bool {
         self.runs >= self.budget.runs
             || self.begun.elapsed() >= self.budget.time
-            || self.interrupt.load(Ordering::Relaxed)
+            || interrupt::is_requested()
     }
 
     /// Replaces the best plan with `candidate` if that fails for the same reason.

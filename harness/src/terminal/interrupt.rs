@@ -3,7 +3,6 @@
 
 use crate::sync::locked;
 use anyhow::{Context, Result};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -15,18 +14,16 @@ const EXIT_INTERRUPTED: i32 = 130;
 /// SIGHUP to its jobs, and so does the kernel.
 const GAP_MIN: Duration = Duration::from_millis(300);
 
-/// Whether the user asked to end the program.
-static WANTED: AtomicBool = AtomicBool::new(false);
-/// Wakes those who wait for that.
-static NOTIFY: SetOnce<()> = SetOnce::const_new();
+/// Set when the user asks to end the program.
+static REQUESTED: SetOnce<()> = SetOnce::const_new();
 /// Makes sure that only one listener starts.
 static STARTED: OnceLock<()> = OnceLock::new();
 
 type Job = Box<dyn FnOnce() + Send>;
 static LAST_JOB: Mutex<Option<Job>> = Mutex::new(None);
 
-/// Starts to listen for interrupts. The first sets the returned flag.
-pub fn listen() -> Result<&'static AtomicBool> {
+/// Starts to listen for interrupts.
+pub fn listen() -> Result<()> {
     if STARTED.set(()).is_ok() {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_io()
@@ -45,8 +42,7 @@ pub fn listen() -> Result<&'static AtomicBool> {
             .spawn(move || {
                 runtime.block_on(any(&mut signals));
                 let first = Instant::now();
-                WANTED.store(true, Ordering::SeqCst);
-                let _ = NOTIFY.set(());
+                let _ = REQUESTED.set(());
                 while first.elapsed() < GAP_MIN {
                     runtime.block_on(any(&mut signals));
                 }
@@ -55,7 +51,7 @@ pub fn listen() -> Result<&'static AtomicBool> {
             })
             .context("cannot listen for signals")?;
     }
-    Ok(&WANTED)
+    Ok(())
 }
 
 /// Waits for the next of these signals.
@@ -66,12 +62,12 @@ async fn any(signals: &mut [Signal]) {
 
 /// Returns whether the user has asked to end the program.
 pub fn is_requested() -> bool {
-    WANTED.load(Ordering::SeqCst)
+    REQUESTED.initialized()
 }
 
 /// Waits until the user asks to end the program.
 pub async fn requested() {
-    NOTIFY.wait().await;
+    REQUESTED.wait().await;
 }
 
 /// Checks whether the program was started with `nohup`, to continue without its terminal.

@@ -13,7 +13,6 @@ use quorate::plan::script::Script;
 use quorate_targets::bugs;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::Detail;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 /// Returns parameters in which only the bugs are fixed.
@@ -45,7 +44,7 @@ fn hunt_in(target: &str, bugs: &[&str], runs: u64, change: impl FnOnce(&mut Opti
         shard: hunt::shard::Shard::WHOLE,
     };
     change(&mut options);
-    hunt::hunt(&options, &AtomicBool::new(false), &mut |_| {}).unwrap()
+    hunt::hunt(&options, &mut |_| {}).unwrap()
 }
 
 /// Returns whether to run tests that take too long for every day.
@@ -280,8 +279,7 @@ fn a_shrunk_run_is_smaller_and_fails_for_the_same_reason() {
         let tally = hunt_for(&[bug], 200, |_| {});
         let found = &tally.failures[0];
         let budget = Budget { runs: 1_500, time: Duration::from_mins(2) };
-        let shrunk =
-            shrink(&found.plan, budget, &AtomicBool::new(false), &mut |_, _, _| {}).unwrap();
+        let shrunk = shrink(&found.plan, budget, &mut |_, _, _| {}).unwrap();
         let again = carry_out(&shrunk.plan, Detail::Digest).unwrap().failure().unwrap();
         assert_eq!(again.reason, found.failure.reason, "{bug}");
         assert!(shrunk.after.faults < 10.min(shrunk.before.faults), "{bug}: {shrunk:?}");
@@ -335,7 +333,7 @@ fn missing_recovery_is_a_separate_failure() {
     assert_eq!(trial.verdict.anomaly_types, ["unavailable-after-heal"]);
 
     let budget = Budget { runs: 500, time: Duration::from_mins(2) };
-    let shrunk = shrink(&hasty, budget, &AtomicBool::new(false), &mut |_, _, _| {}).unwrap();
+    let shrunk = shrink(&hasty, budget, &mut |_, _, _| {}).unwrap();
     assert_eq!(shrunk.failure.reason, "unavailable-after-heal");
     assert!(shrunk.after.faults <= 2 && shrunk.after.operations <= 3, "{shrunk:?}");
     let again = carry_out(&shrunk.plan, Detail::Digest).unwrap().failure().unwrap();
@@ -345,7 +343,6 @@ fn missing_recovery_is_a_separate_failure() {
 #[test]
 fn a_run_without_a_failure_is_not_shrunk() {
     let plan = random_plan(&fixed(&[]), Seed(1)).unwrap();
-    let never = AtomicBool::new(false);
-    let error = shrink(&plan, Budget::default(), &never, &mut |_, _, _| {}).unwrap_err();
+    let error = shrink(&plan, Budget::default(), &mut |_, _, _| {}).unwrap_err();
     assert!(error.to_string().contains("does not fail"), "{error}");
 }

@@ -3,7 +3,6 @@
 use quorate::hunt::parameters::FixedParameters;
 use quorate::hunt::{self, Options, Strategy, Tally};
 use quorate::plan::catalog;
-use std::sync::atomic::AtomicBool;
 
 /// Hunts with these bugs and target options. All other parameters are random.
 fn hunt_for(bugs: &[&str], target_options: &[(&str, &str)], runs: u64) -> Tally {
@@ -25,7 +24,7 @@ fn hunt_for(bugs: &[&str], target_options: &[(&str, &str)], runs: u64) -> Tally 
         strategy: Strategy::Random,
         shard: hunt::shard::Shard::WHOLE,
     };
-    hunt::hunt(&options, &AtomicBool::new(false), &mut |_| {}).unwrap()
+    hunt::hunt(&options, &mut |_| {}).unwrap()
 }
 
 #[test]
