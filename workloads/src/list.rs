@@ -14,7 +14,7 @@ use crate::finale::FinalPhase;
 use crate::generator::source::from_fn;
 use crate::generator::{Combine, Generator, Invocation};
 use crate::options::{OptionSpec, Options};
-use crate::txn::keys::{KEY_COUNT, KeyOptions, Keys};
+use crate::txn::keys::{KEY_COUNT, Keys};
 use crate::workload::{Completion, Constructed, Workload};
 use quorate_checkers::history::Events;
 use quorate_checkers::value::Value;
@@ -31,20 +31,20 @@ pub const OPTIONS: &[OptionSpec] = &[KEY_COUNT];
 /// The list workload.
 #[derive(Debug)]
 struct List {
-    keys: KeyOptions,
+    keys: Keys,
     seed: Seed,
     nodes: Vec<NodeId>,
 }
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    let keys = KeyOptions::from_options(options)?.with_writes(POLL_MIN as i64);
+    let keys = Keys::from_options(options)?.with_writes(POLL_MIN as i64);
     Ok(Box::new(List { keys, seed, nodes: nodes.to_vec() }))
 }
 
 impl Workload for List {
     fn main(&mut self) -> Box<dyn Generator> {
-        let (mut keys, mut rng) = (Keys::new(self.keys), self.seed.stream("main"));
+        let (mut keys, mut rng) = (self.keys.clone(), self.seed.stream("main"));
         // The number of threads that only read: the first ones, but at most half of all.
         let readers = self.nodes.len();
         let load = from_fn(move |context, thread| {

@@ -20,7 +20,7 @@ use crate::finale::FinalPhase;
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
 use crate::options::{OptionError, OptionSpec, Options};
-use crate::txn::keys::{KEY_COUNT, KeyOptions, Keys, MAX_WRITES_PER_KEY};
+use crate::txn::keys::{KEY_COUNT, Keys, MAX_WRITES_PER_KEY};
 use crate::workload::{Completion, Workload};
 use quorate_checkers::final_phase::key_text;
 use quorate_checkers::history::{Event, EventType, Events, Process};
@@ -86,7 +86,7 @@ impl Log {
     /// Creates the workload for any database with these nodes.
     pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Log, OptionError> {
         let writes = options.number(&WRITES, 1, 1_000_000)? as i64;
-        let keys = KeyOptions::from_options(options)?.with_writes(writes);
+        let keys = Keys::from_options(options)?.with_writes(writes);
         let mut log = Log::of(keys, 1, seed, nodes);
         log.load.subscribe = options.number(&SUBSCRIBE, 0, 1)? == 1;
         log.load.txn = options.number(&TXN, 0, 1)? == 1;
@@ -95,11 +95,11 @@ impl Log {
 
     /// Creates the workload for nodes that speak Maelstrom's protocol.
     pub fn maelstrom(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Log, OptionError> {
-        Ok(Log::of(KeyOptions::from_options(options)?, PART, seed, nodes))
+        Ok(Log::of(Keys::from_options(options)?, PART, seed, nodes))
     }
 
-    fn of(keys: KeyOptions, part: usize, seed: Seed, nodes: &[NodeId]) -> Log {
-        let (keys, rng, turn) = (Keys::new(keys), seed.stream("main"), RoundRobin::default());
+    fn of(keys: Keys, part: usize, seed: Seed, nodes: &[NodeId]) -> Log {
+        let (rng, turn) = (seed.stream("main"), RoundRobin::default());
         let load = Load { keys, rng, turn, assigned: vec![], part, subscribe: false, txn: false };
         Log { load, nodes: nodes.to_vec(), clients: BTreeMap::new() }
     }

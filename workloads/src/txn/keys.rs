@@ -23,38 +23,12 @@ pub(crate) const KEY_COUNT: OptionSpec =
 pub(crate) const MAX_WRITES_PER_KEY: OptionSpec =
     OptionSpec::new("max-writes-per-key", "32", "writes per key before a new key replaces it");
 
-/// The parsed options about keys.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct KeyOptions {
-    /// The ratio between the frequencies of a key and the previous one; 1 is uniform.
-    base: f64,
-    count: usize,
-    writes_max: i64,
-}
-
-impl KeyOptions {
-    pub(crate) fn from_options(options: &Options) -> Result<KeyOptions, OptionError> {
-        let is_uniform = options.choice(&KEY_DIST, [("exponential", false), ("uniform", true)])?;
-        let base = if is_uniform { 1.0 } else { options.number(&KEY_DIST_BASE, 2, 100)? as f64 };
-        let count = match options.text(&KEY_COUNT) {
-            "auto" if base > 1.0 => 10,
-            "auto" => 3,
-            _ => options.number(&KEY_COUNT, 1, 100)? as usize,
-        };
-        let writes_max = options.number(&MAX_WRITES_PER_KEY, 1, 1_000_000)? as i64;
-        Ok(KeyOptions { base, count, writes_max })
-    }
-
-    /// Changes the number of writes per key.
-    pub(crate) fn with_writes(self, writes_max: i64) -> KeyOptions {
-        KeyOptions { writes_max, ..self }
-    }
-}
-
 /// The keys in use.
 #[derive(Clone, Debug)]
 pub(crate) struct Keys {
-    options: KeyOptions,
+    /// The ratio between the frequencies of a key and the previous one; 1 is uniform.
+    base: f64,
+    writes_max: i64,
     /// Each key in use, and how often it was written.
     active: Vec<(i64, i64)>,
     /// The first key that was never used.
@@ -62,9 +36,22 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    pub(crate) fn new(options: KeyOptions) -> Keys {
-        let fresh = options.count as i64;
-        Keys { options, active: (0..fresh).map(|key| (key, 0)).collect(), fresh }
+    pub(crate) fn from_options(options: &Options) -> Result<Keys, OptionError> {
+        let is_uniform = options.choice(&KEY_DIST, [("exponential", false), ("uniform", true)])?;
+        let base = if is_uniform { 1.0 } else { options.number(&KEY_DIST_BASE, 2, 100)? as f64 };
+        let count = match options.text(&KEY_COUNT) {
+            "auto" if base > 1.0 => 10,
+            "auto" => 3,
+            _ => options.number(&KEY_COUNT, 1, 100)? as i64,
+        };
+        let writes_max = options.number(&MAX_WRITES_PER_KEY, 1, 1_000_000)? as i64;
+        let active = (0..count).map(|key| (key, 0)).collect();
+        Ok(Keys { base, writes_max, active, fresh: count })
+    }
+
+    /// Changes the number of writes per key.
+    pub(crate) fn with_writes(self, writes_max: i64) -> Keys {
+        Keys { writes_max, ..self }
     }
 
     /// Returns the keys in use.
@@ -74,7 +61,7 @@ impl Keys {
 
     /// Returns the index of a random key in use.
     pub(crate) fn draw(&self, rng: &mut ChaCha8Rng) -> usize {
-        let (base, count) = (self.options.base, self.options.count);
+        let (base, count) = (self.base, self.active.len());
         if base <= 1.0 {
             return rng.random_range(0..count);
         }
@@ -94,7 +81,7 @@ impl Keys {
         let (key, writes) = &mut self.active[place];
         *writes += 1;
         let written = (*key, *writes);
-        if *writes >= self.options.writes_max {
+        if *writes >= self.writes_max {
             (*key, *writes) = (self.fresh, 0);
             self.fresh += 1;
         }
@@ -108,8 +95,7 @@ mod tests {
     use quorate_targets::seed::Seed;
 
     fn keys(options: &[&str]) -> Keys {
-        let options = Options::parse(options);
-        Keys::new(KeyOptions::from_options(&options).unwrap())
+        Keys::from_options(&Options::parse(options)).unwrap()
     }
 
     fn counts(keys: &Keys) -> Vec<u32> {

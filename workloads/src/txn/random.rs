@@ -10,7 +10,7 @@
 //!
 //! In the final phase every key is read on every node, several keys per transaction.
 
-use super::keys::{KEY_COUNT, KEY_DIST, KEY_DIST_BASE, KeyOptions, Keys, MAX_WRITES_PER_KEY};
+use super::keys::{KEY_COUNT, KEY_DIST, KEY_DIST_BASE, Keys, MAX_WRITES_PER_KEY};
 use super::{Transactions, read_value, value_of};
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
@@ -63,7 +63,7 @@ pub(crate) fn workload(
     if least > most {
         return Err(OptionError("`min-txn-length` is above `max-txn-length`".into()));
     }
-    let (mut keys, mut rng) = (Keys::new(KeyOptions::from_options(options)?), seed.stream("txn"));
+    let (mut keys, mut rng) = (Keys::from_options(options)?, seed.stream("txn"));
     let load = from_fn(move |_, _| {
         let length = rng.random_range(least..=most);
         Some(Invocation::new("txn").value(match style {
