@@ -14,6 +14,7 @@ mod traffic;
 pub use traffic::{Fate, Message};
 
 use crate::plan::nemesis::{Grudge, Packet};
+use crate::sync::locked;
 use flow::Flow;
 use link_state::LinkState;
 use quorate_targets::node::NodeId;
@@ -21,7 +22,6 @@ use quorate_targets::seed::Seed;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
-use tokio::sync::watch;
 use traffic::Traffic;
 
 /// A directed link: sender and receiver.
@@ -29,13 +29,7 @@ pub type LinkId = (NodeId, NodeId);
 
 /// All links between some nodes. The two directions between a pair of nodes are separate links.
 #[derive(Debug)]
-pub struct Links(BTreeMap<LinkId, Link>);
-
-#[derive(Debug)]
-struct Link {
-    behaviour: watch::Sender<Behaviour>,
-    traffic: Arc<Traffic>,
-}
+pub struct Links(BTreeMap<LinkId, Arc<Traffic>>);
 
 /// The settings of a link, which change together.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -53,10 +47,7 @@ impl Links {
         let pairs = members.iter().flat_map(|from| members.iter().map(move |to| (*from, *to)));
         let ids: Vec<LinkId> = pairs.filter(|(from, to)| from != to).collect();
         let remembered = (messages / ids.len().max(1)).min(traffic::LINK_MESSAGES_MAX);
-        let link = |id: LinkId| Link {
-            behaviour: watch::Sender::new(Behaviour::default()),
-            traffic: Arc::new(Traffic::new(id, epoch, remembered)),
-        };
+        let link = |id: LinkId| Arc::new(Traffic::new(id, epoch, remembered));
         Links(ids.into_iter().map(|id| (id, link(id))).collect())
     }
 
@@ -68,9 +59,9 @@ impl Links {
         carrier: &str,
         bytes_max: usize,
     ) -> BTreeMap<LinkId, LinkState> {
-        let state = |(&(from, to), link): (&LinkId, &Link)| {
+        let state = |(&(from, to), link): (&LinkId, &Arc<Traffic>)| {
             let rng = seed.stream(&format!("{carrier}/{from}-{to}"));
-            ((from, to), LinkState::new(link, rng, bytes_max))
+            ((from, to), LinkState::new(Arc::clone(link), rng, bytes_max))
         };
         self.0.iter().map(state).collect()
     }
@@ -80,7 +71,7 @@ impl Links {
     pub fn partition(&self, grudge: &Grudge) {
         for ((from, to), link) in &self.0 {
             let cut = grudge.get(to).is_some_and(|unheard| unheard.contains(from));
-            link.behaviour.send_modify(|behaviour| behaviour.is_cut = cut);
+            locked(&link.behaviour).is_cut = cut;
         }
     }
 
@@ -88,8 +79,7 @@ impl Links {
     pub fn shape(&self, nodes: &[NodeId], shaping: Packet) {
         for ((from, to), link) in &self.0 {
             let concerned = nodes.contains(from) || nodes.contains(to);
-            let shaping = if concerned { shaping } else { Packet::default() };
-            link.behaviour.send_modify(|behaviour| behaviour.shaping = shaping);
+            locked(&link.behaviour).shaping = if concerned { shaping } else { Packet::default() };
         }
     }
 
@@ -100,18 +90,18 @@ impl Links {
 
     /// Returns how much each link has carried over time.
     pub(crate) fn flows(&self) -> BTreeMap<LinkId, Flow> {
-        self.0.iter().map(|(id, link)| (*id, link.traffic.lock().flow.clone())).collect()
+        self.0.iter().map(|(id, link)| (*id, link.lock().flow.clone())).collect()
     }
 
     /// Returns how many messages faults have lost, delayed, duplicated or changed so far.
     pub fn disturbed(&self) -> u64 {
-        self.0.values().map(|link| link.traffic.lock().disturbed).sum()
+        self.0.values().map(|link| link.lock().disturbed).sum()
     }
 
     /// Returns the newest messages of all links, ordered by time.
     pub fn messages(&self) -> Vec<Message> {
         let mut messages: Vec<Message> =
-            self.0.values().flat_map(|link| link.traffic.lock().messages.clone()).collect();
+            self.0.values().flat_map(|link| link.lock().messages.clone()).collect();
         messages.sort_by_key(|message| (message.time, message.from, message.to));
         messages
     }
@@ -119,6 +109,6 @@ impl Links {
     /// Resets everything that was recorded.
     #[cfg(target_os = "linux")]
     pub(super) fn forget(&self) {
-        self.0.values().for_each(|link| *link.traffic.lock() = traffic::TrafficState::default());
+        self.0.values().for_each(|link| *link.lock() = traffic::TrafficState::default());
     }
 }

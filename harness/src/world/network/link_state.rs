@@ -1,13 +1,13 @@
 //! Applies the [`Behaviour`] of a link to its messages: they pass unchanged, or are delayed,
 //! lost, duplicated or corrupted.
 
+use crate::sync::locked;
 use crate::world::network::delay_line::{DelayLine, Waiting};
-use crate::world::network::{Behaviour, Fate, Link, Traffic};
+use crate::world::network::{Behaviour, Fate, Traffic};
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 
 /// The maximum time until a cut or a repair of a link affects the messages in transit.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
@@ -27,25 +27,22 @@ pub(in crate::world) enum Passage {
 #[derive(Debug)]
 pub(in crate::world) struct LinkState {
     line: DelayLine,
-    /// The settings that the link should have.
-    updates: watch::Receiver<Behaviour>,
-    /// The settings that it has.
+    /// The settings that it has applied.
     behaviour: Behaviour,
     traffic: Arc<Traffic>,
 }
 
 impl LinkState {
     /// Creates the state of a link without messages. `bytes_max` limits the messages in transit.
-    pub(super) fn new(link: &Link, rng: ChaCha8Rng, bytes_max: usize) -> LinkState {
-        let (updates, traffic) = (link.behaviour.subscribe(), Arc::clone(&link.traffic));
+    pub(super) fn new(traffic: Arc<Traffic>, rng: ChaCha8Rng, bytes_max: usize) -> LinkState {
         let line = DelayLine::new(rng, bytes_max);
-        LinkState { line, updates, behaviour: Behaviour::default(), traffic }
+        LinkState { line, behaviour: Behaviour::default(), traffic }
     }
 
     /// Applies the latest settings, also to the messages in transit: a cut drops them, and the end
     /// of all effects makes them due at once.
     pub(in crate::world) fn update_behaviour(&mut self) {
-        let next = *self.updates.borrow_and_update();
+        let next = *locked(&self.traffic.behaviour);
         let before = std::mem::replace(&mut self.behaviour, next);
         if before == next {
             return;

@@ -1,8 +1,8 @@
 //! Records the traffic of a link: counters, and the newest messages.
 
 use crate::sync::locked;
-use crate::world::network::LinkId;
 use crate::world::network::flow::Flow;
+use crate::world::network::{Behaviour, LinkId};
 use quorate_checkers::history::Nanos;
 use quorate_targets::node::NodeId;
 use std::collections::VecDeque;
@@ -48,13 +48,15 @@ pub struct Message {
     pub head: Box<[u8]>,
 }
 
-/// The traffic of a link. The link's task writes it, other tasks read it.
+/// The traffic of a link. Faults control it, the link's task records it, other tasks read it.
 #[derive(Debug)]
 pub(super) struct Traffic {
     link: LinkId,
     epoch: Instant,
     /// The maximum number of remembered messages.
     limit: usize,
+    /// The settings that the link should have.
+    pub(super) behaviour: Mutex<Behaviour>,
     state: Mutex<TrafficState>,
 }
 
@@ -70,7 +72,7 @@ pub(super) struct TrafficState {
 impl Traffic {
     /// Creates the record of a link that remembers up to `limit` messages.
     pub(super) fn new(link: LinkId, epoch: Instant, limit: usize) -> Self {
-        Traffic { link, epoch, limit, state: Mutex::default() }
+        Traffic { link, epoch, limit, behaviour: Mutex::default(), state: Mutex::default() }
     }
 
     /// Returns the current time, as in messages.
