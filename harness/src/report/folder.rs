@@ -5,7 +5,8 @@ use super::{Sources, log_lines, render, saga};
 use crate::plan::Plan;
 use crate::run::messages::{self, Message, WRITTEN_MAX};
 use crate::run::results::{self, Began, file};
-use anyhow::{Context, Result};
+use crate::world::cluster::logs;
+use anyhow::Result;
 use quorate_checkers::history::History;
 use quorate_checkers::verdict::Verdict;
 use std::path::Path;
@@ -13,7 +14,7 @@ use std::path::Path;
 /// Writes `report.html` into a run's folder.
 pub fn write(folder: &Path, plan: &Plan, history: &History, verdict: &Verdict) -> Result<()> {
     let statuses = results::read_lines(&folder.join(file::STATUS), "a status")?;
-    let logs = node_logs(folder)?;
+    let logs = node_logs(folder);
     let messages = results::read_lines(&folder.join(file::MESSAGES), "a message")?;
     let links = results::read_lines(&folder.join(file::LINKS), "a link")?;
     let log_lines = log_lines::read(folder, &logs, &spans(history, verdict))?;
@@ -50,24 +51,10 @@ pub fn choose_messages(all: Vec<Message>, history: &History, verdict: &Verdict) 
 
 /// Returns the paths of the logs in `nodes/`, by node and name, or none if the folder does not
 /// exist.
-fn node_logs(folder: &Path) -> Result<Vec<String>> {
-    let nodes = folder.join(file::NODES);
-    let mut logs = Vec::new();
-    for node in names(&nodes)? {
-        let files = names(&nodes.join(&node))?.into_iter();
-        for log in files.filter(|name| Path::new(name).extension() == Some("log".as_ref())) {
-            logs.push(format!("{}/{node}/{log}", file::NODES));
-        }
-    }
-    Ok(logs)
-}
-
-/// Returns the sorted names in a folder, without those that are not UTF-8.
-fn names(folder: &Path) -> Result<Vec<String>> {
-    if !folder.is_dir() {
-        return Ok(Vec::new());
-    }
-    let paths =
-        results::list(folder).with_context(|| format!("cannot list {}", folder.display()))?;
-    Ok(paths.iter().filter_map(|path| path.file_name()?.to_str()).map(str::to_owned).collect())
+fn node_logs(folder: &Path) -> Vec<String> {
+    let mut paths: Vec<_> = logs::of_run(folder).collect();
+    paths.sort();
+    let relative = paths.iter().filter_map(|path| path.strip_prefix(folder).ok());
+    let of_nodes = relative.filter(|path| path.starts_with(file::NODES));
+    of_nodes.filter_map(Path::to_str).map(str::to_owned).collect()
 }

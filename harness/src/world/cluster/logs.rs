@@ -72,7 +72,7 @@ pub(crate) struct LogLimit {
 
 impl Drop for LogLimit {
     fn drop(&mut self) {
-        logs(&self.run).for_each(|log| mask(&log));
+        of_run(&self.run).for_each(|log| mask(&log));
     }
 }
 
@@ -96,7 +96,7 @@ impl LogLimit {
         let folder = run.to_path_buf();
         std::thread::Builder::new().name("log-limit".into()).spawn(move || {
             while stopped.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                for log in logs(&folder) {
+                for log in of_run(&folder) {
                     // Tried again soon, and the log is only for people.
                     let _ = cut(&log, SIZE_MAX);
                 }
@@ -107,7 +107,7 @@ impl LogLimit {
 }
 
 /// Returns the logs in a run folder and in the folders of its nodes.
-fn logs(run: &Path) -> impl Iterator<Item = PathBuf> {
+pub(crate) fn of_run(run: &Path) -> impl Iterator<Item = PathBuf> {
     let entries = |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().flatten();
     let nodes = entries(run.join("nodes")).map(|node| node.path());
     let files = nodes.chain([run.to_path_buf()]).flat_map(entries).map(|entry| entry.path());
