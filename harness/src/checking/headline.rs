@@ -131,13 +131,10 @@ pub fn finding(verdict: &Verdict) -> Option<String> {
 
 /// Returns the most important anomaly of an invalid history.
 pub fn main_anomaly(verdict: &Verdict) -> Option<&Anomaly> {
-    let find = |wanted: &dyn Fn(&&Anomaly) -> bool| verdict.anomalies.iter().find(wanted);
     // A crashed node often explains everything else. Nodes that do not answer are often only a
     // consequence.
-    let found = find(&|anomaly| anomaly.kind == NODE_DIED)
-        .or_else(|| find(&|anomaly| anomaly.checker != recovery::CHECKER))
-        .or_else(|| find(&|_| true));
-    found.filter(|_| verdict.valid == Valid::False)
+    let rank = |it: &&Anomaly| (it.kind != NODE_DIED, it.checker == recovery::CHECKER);
+    verdict.anomalies.iter().min_by_key(rank).filter(|_| verdict.valid == Valid::False)
 }
 
 /// Answers the user's question about certain models, whatever the run's target guarantees:

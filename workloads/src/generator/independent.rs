@@ -34,14 +34,6 @@ struct Slot<G> {
     crashes: u64,
 }
 
-impl<G> Slot<G> {
-    fn is_spent(&self, bounds: &KeyBounds) -> bool {
-        let reached = |count: u64, bound: u64| bound > 0 && count >= bound;
-        reached(self.operations, bounds.operations_per_key)
-            || reached(self.crashes, bounds.crashes_per_key)
-    }
-}
-
 /// The generator that [`independent`] returns.
 #[derive(Debug)]
 pub struct Independent<G, F> {
@@ -70,14 +62,21 @@ impl<G: Generator, F: FnMut() -> (Value, G) + Send> Independent<G, F> {
         Slot { key, generator, operations: 0, crashes: 0 }
     }
 
+    fn replace_if_spent(&mut self, index: usize) {
+        let Slot { operations, crashes, .. } = self.slots[index];
+        let KeyBounds { operations_per_key, crashes_per_key, .. } = self.bounds;
+        let reached = |count: u64, bound: u64| bound > 0 && count >= bound;
+        if reached(operations, operations_per_key) || reached(crashes, crashes_per_key) {
+            self.slots[index] = self.fresh();
+        }
+    }
+
     /// Counts an operation of a key, and chooses the slot of the next operation. Returns the key.
     fn book(&mut self, index: usize) -> Value {
         let slot = &mut self.slots[index];
         slot.operations += 1;
         let key = slot.key.clone();
-        if slot.is_spent(&self.bounds) {
-            self.slots[index] = self.fresh();
-        }
+        self.replace_if_spent(index);
         self.chosen = self.rng.random_range(0..self.slots.len());
         key
     }
@@ -114,9 +113,7 @@ impl<G: Generator, F: FnMut() -> (Value, G) + Send> Generator for Independent<G,
         slot.generator.update(context, thread, event);
         if event.kind == EventType::Info {
             slot.crashes += 1;
-            if slot.is_spent(&self.bounds) {
-                self.slots[index] = self.fresh();
-            }
+            self.replace_if_spent(index);
         }
     }
 }

@@ -60,13 +60,9 @@ pub trait Kind: Clone + PartialEq + Serialize + DeserializeOwned {
 
     /// Removes the nodes after the first `size`. Returns whether the fault still hits any node.
     fn fit(&mut self, size: u16) -> bool {
-        match self.aim() {
-            Some(Aim::Nodes(nodes)) => {
-                nodes.retain(|node| node.0 <= size);
-                !nodes.is_empty()
-            }
-            _ => true,
-        }
+        let Some(Aim::Nodes(nodes)) = self.aim() else { return true };
+        nodes.retain(|node| node.0 <= size);
+        !nodes.is_empty()
     }
 
     /// Injects the fault. Does nothing and returns `None` if it is aimed at the leader and there

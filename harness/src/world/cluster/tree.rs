@@ -28,13 +28,12 @@ pub(crate) fn signal(root: Pid, signal: Signal) -> Result<(), Errno> {
 fn stop(root: Pid) -> Result<(), Errno> {
     let mut stopped = BTreeSet::new();
     loop {
-        let new: Vec<Pid> =
-            descendants(root).into_iter().filter(|pid| !stopped.contains(pid)).collect();
+        let mut new = descendants(root);
+        new.retain(|pid| stopped.insert(*pid));
         if new.is_empty() {
             return Ok(());
         }
         send(&new, Signal::SIGSTOP)?;
-        stopped.extend(new);
     }
 }
 
