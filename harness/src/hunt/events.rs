@@ -187,18 +187,14 @@ fn from_trace<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Line> {
             }
             EventKind::Deliver | EventKind::Cut | EventKind::Lose => {
                 let Some(peer) = entry.peer else { continue };
-                let text = if text.is_empty() {
-                    sent.get(&entry.number).cloned().unwrap_or_default()
-                } else {
-                    text
-                };
+                let text = sent.get(&entry.number).filter(|_| text.is_empty()).unwrap_or(&text);
                 let arrives = entry.kind == EventKind::Deliver;
                 let (from, to) = if arrives { (peer, node) } else { (node, peer) };
-                let form = format!("{arrives}{}", form(&text));
+                let form = format!("{arrives}{}", form(text));
                 if shown.entry((from, to)).or_default().insert(form) {
                     let fate = if arrives { "" } else { "  (lost)" };
                     let route = Route { from: vec![from], to: vec![to] };
-                    let text = format!("{}{fate}", text::cut(&text, TEXT_MAX));
+                    let text = format!("{}{fate}", text::cut(text, TEXT_MAX));
                     lines.push(Line { time: entry.time.0, message: Some(route), text });
                 }
                 continue;

@@ -148,11 +148,8 @@ impl Follower {
             self.take(&event);
         }
         self.state.going = verdict.is_none();
-        self.state.verdict = verdict.unwrap_or_else(|| {
-            self.watch
-                .as_ref()
-                .map_or_else(|| "known at the end of the run".into(), LiveCheck::describe)
-        });
+        let verdict = verdict.or_else(|| self.watch.as_ref().map(LiveCheck::describe));
+        self.state.verdict = verdict.unwrap_or_else(|| "known at the end of the run".into());
         self.state.leader = leader(&self.folder).unwrap_or_default();
         self.state.faults = self.faults.kinds();
         self.update_recent();

@@ -211,13 +211,10 @@ impl FaultActions for Injector {
 
 /// Returns the outcome of a fault with this value, or ends the run if the fault is not proved.
 fn proved(events: &Sender<WorldEvent>, value: anyhow::Result<serde_json::Value>) -> FaultOutcome {
-    value.map_or_else(
-        |error| {
-            let _ = events.send(unproved(&error));
-            FaultOutcome::Indeterminate(format!("{error:#}"))
-        },
-        FaultOutcome::Installed,
-    )
+    if let Err(error) = &value {
+        let _ = events.send(unproved(error));
+    }
+    value.map_or_else(|it| FaultOutcome::Indeterminate(format!("{it:#}")), FaultOutcome::Installed)
 }
 
 /// Returns the event that ends a run in which a fault cannot be proved.

@@ -35,9 +35,7 @@ impl Generator for Mix {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         while let Some(generator) = self.choices.get_mut(self.chosen) {
             match generator.next(context, allowed) {
-                Next::Done => {
-                    self.choices.remove(self.chosen);
-                }
+                Next::Done => drop(self.choices.remove(self.chosen)),
                 pending @ Next::Pending(_) => return pending,
                 op @ Next::Op { .. } => {
                     self.draw();

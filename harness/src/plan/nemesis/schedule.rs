@@ -134,16 +134,12 @@ fn times_ms(interval: Duration, duration: Duration, rng: &mut ChaCha8Rng) -> Vec
     let duration_ms = duration.as_millis() as u64;
     let count = (duration_ms / interval_ms).clamp(1, EVENTS_MAX) as usize;
     // There is one more gap than events, between the last event and the end.
-    let gaps: Vec<u64> = (0..=count).map(|_| rng.random_range(1..=2 * interval_ms)).collect();
-    let sum: u64 = gaps.iter().sum();
-    gaps[..count]
-        .iter()
-        .scan(0, |so_far, gap| {
-            *so_far += gap;
-            Some(u128::from(*so_far) * u128::from(duration_ms) / u128::from(sum))
-        })
-        .map(|at_ms| at_ms as u64)
-        .collect()
+    let (mut times, mut sum) = (Vec::new(), 0_u128);
+    for _ in 0..=count {
+        sum += u128::from(rng.random_range::<u64, _>(1..=2 * interval_ms));
+        times.push(sum);
+    }
+    times[..count].iter().map(|time| (time * u128::from(duration_ms) / sum) as u64).collect()
 }
 
 #[cfg(test)]

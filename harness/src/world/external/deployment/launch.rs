@@ -54,11 +54,8 @@ struct CommandResult {
 
 impl CommandResult {
     fn into_result(self, node: NodeId, key: &'static str) -> Result<(), ClusterError> {
-        if self.code == Some(0) {
-            Ok(())
-        } else {
-            Err(ClusterError::Command { node, key, why: self.how })
-        }
+        let error = ClusterError::Command { node, key, why: self.how };
+        if self.code == Some(0) { Ok(()) } else { Err(error) }
     }
 }
 
