@@ -21,8 +21,8 @@ const NAMES: [&str; 8] =
     ["password", "passwd", "pwd", "secret", "token", "apikey", "requirepass", "masterauth"];
 /// Schemes that begin like this have no `@` in their paths, so it ends a password.
 const DATABASES: [&str; 7] = ["postgres", "mysql", "mariadb", "redis", "nats", "etcd", "amqp"];
-/// These values are no passwords, whatever their name is.
-const HARMLESS: [&str; 4] = ["", "true", "false", MARK];
+/// These values are no passwords, whatever their name is. The last ends a masked URL in an error.
+const HARMLESS: [&str; 5] = ["", "true", "false", MARK, "$QUORATE_PASSWORD):"];
 /// Shorter passwords are not masked, because they also occur in ordinary words and numbers.
 const MASKED_MIN: usize = 4;
 
@@ -333,6 +333,9 @@ mod tests {
         let expected = message.replace("~1", MARK).replace("~2", MARK);
         assert_eq!(hide_words(message), expected);
         assert_eq!(hide_words(&expected), expected);
+        let masked = format!("request for url (http://h/?token={MARK}): refused");
+        assert_eq!(hide_words(&masked), masked);
+        assert_eq!(hide_words("http://h/?token=~6):"), format!("http://h/?token={MARK}"));
     }
 
     #[test]
