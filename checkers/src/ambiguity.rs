@@ -1,6 +1,6 @@
 //! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
-use crate::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
+use crate::history::{ADDS, ASKS, EventType, EventView, History, OpView, TAKES};
 use crate::invariants::{feed, is_log, polled_values, put_pairs, watched_values};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
@@ -24,7 +24,11 @@ const CREATED: &str = "Each watch begins with a message without changes, and the
 /// Returns why the operations may mean something else. Some checks `need_no_arguments`.
 pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
     let has_objects = || history.ops().filter_map(|op| op.output()).any(Value::is_opaque);
-    missing_argument(history)
+    // Registers and lists check their successful writes. A counter may return `true` for a step.
+    let may_store = |op: OpView<'_>| {
+        op.output().is_none_or(|it| op.verb() != "write" && !matches!(it, Value::Bool(_)))
+    };
+    missing_argument(history, may_store)
         .filter(|_| !need_no_arguments)
         .or_else(|| late_init(history))
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
@@ -240,26 +244,20 @@ fn late_init(history: &History) -> Option<String> {
     ))
 }
 
-/// Names an operation that stores something without saying what.
-fn missing_argument(history: &History) -> Option<String> {
-    let lacks_argument = |op: &OpView<'_>| {
-        let (f, value) = (op.f().as_str(), op.complete.map_or(&Value::Null, |end| end.value()));
-        let may_store = match op.outcome {
-            EventType::Info => ADDS.contains(&f) || matches!(f, "write" | "put" | "w"),
-            EventType::Ok if matches!(f, "write" | "put" | "w") => {
-                matches!(value.as_list(), Some([_, ..])) && history.names().contains("append")
-            }
-            EventType::Ok => ADDS.contains(&f) && !matches!(value, Value::Bool(_)),
-            _ => false,
-        };
-        may_store && op.input().is_null() && !value.is_null()
-    };
-    let op = history.ops().find(lacks_argument)?;
+/// Names an add or a write that `counts`, and that has a value only in its completion. A checker
+/// that would miss the loss of such a value calls this itself; [`unclear`] doubts only violations.
+pub(crate) fn missing_argument(
+    history: &History,
+    counts: fn(OpView<'_>) -> bool,
+) -> Option<String> {
+    let stores = |f: &str| ADDS.contains(&f) || ["enq", "offer", "put", "w", "write"].contains(&f);
+    let has_value = |end: EventView<'_>| end.kind() != EventType::Fail && !end.value().is_null();
+    let mut unnamed = history.ops().filter(|op| op.input().is_null() && stores(op.f().as_str()));
+    let op = unnamed.find(|op| op.complete.is_some_and(has_value) && counts(*op))?;
+    let (f, index) = (op.f(), op.invoke.index);
     Some(format!(
-        "The {} at index {} has a value only in its completion, so it is unclear what it stored. \
-         Record the argument in the invocation",
-        op.f(),
-        op.invoke.index
+        "The {f} at index {index} has a value only in its completion, so it is unclear what it \
+         stored. Record the argument in the invocation"
     ))
 }
 

@@ -73,6 +73,13 @@ impl Findings {
         }
     }
 
+    /// Assumes that each successful add or write has its value in its invocation.
+    pub(crate) fn need_arguments(&mut self, history: &History) {
+        if let Some(why) = crate::ambiguity::missing_argument(history, |op| op.output().is_some()) {
+            self.give_up(why);
+        }
+    }
+
     /// Assumes that all objects were empty at first.
     pub(crate) fn need_empty_start(&mut self, history: &History) {
         let initial = history.initial();

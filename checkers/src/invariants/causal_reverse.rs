@@ -58,9 +58,7 @@ pub fn check(history: &History, are_current: bool) -> CheckerReport {
     let mut findings = Findings::new("causal-reverse").only(history, &["write", "insert", "read"]);
     findings.need_keys(&history.ops(), &["write", "insert"]);
     findings.need_real_time(history);
-    if results(history.ops(), "write").any(|(op, row)| op.input().is_null() && !row.is_null()) {
-        findings.give_up("a write names no row; record the row in the invocation".to_owned());
-    }
+    findings.need_arguments(history);
     let (mut tables, mut stale, mut has_reverse) = (tables(history), Vec::new(), false);
     let (mut reads, has_known_start) = (0, history.has_known_start());
     for (read, rows) in results(history.ops(), "read") {

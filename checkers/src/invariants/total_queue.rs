@@ -93,6 +93,7 @@ pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("total-queue").only(history, &OPERATIONS);
     findings.need_real_time(history);
     findings.need_keys(&history.ops(), &["enqueue"]);
+    findings.need_arguments(history);
     let mut counts = Counts::default();
     let unfinished = final_phase::unfinished(history);
     for group in history.by_key().groups() {
@@ -127,9 +128,6 @@ impl<'a> Queue<'a> {
         for op in group.ops() {
             let value = op.complete.map(EventView::value).filter(|value| !value.is_null());
             match op.verb() {
-                "enqueue" if op.input().is_null() && op.output().and(value).is_some() => {
-                    findings.give_up("an enqueue has no message in its invocation".to_owned());
-                }
                 "enqueue" => {
                     let number = queue.number(op.input());
                     queue.sent.push((number, crashed_if_false(op)));

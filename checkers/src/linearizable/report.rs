@@ -12,7 +12,7 @@ use super::{
 };
 use super::{initial, semaphore, strings, transactional};
 use crate::figures::Figures;
-use crate::history::{History, KeyGroup};
+use crate::history::{ADDS, History, KeyGroup, OpView};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
@@ -36,6 +36,14 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
     if !history.has_real_time() {
         let why = "the history has no real-time order, so linearizability does not apply";
         return CheckerReport::unknown(why.into());
+    }
+    // Adds alone may be those of a counter. As in a register, a write of `null` may return "ok".
+    let counts = |op: OpView<'_>| op.output().is_some_and(|it| !it.is_ok() || op.verb() != "write");
+    if matches!(kind, ModelKind::AppendList | ModelKind::AppendString | ModelKind::Set)
+        && history.ops().any(|op| !ADDS.contains(&op.verb()))
+        && let Some(why) = crate::ambiguity::missing_argument(history, counts)
+    {
+        return CheckerReport::unknown(why);
     }
     let deadlines = Deadlines::certain(history, options.variant, options.clients);
     let mut report = check_until(history, kind, options, deadlines.as_ref());

@@ -8,14 +8,13 @@
 //! is as short as it can be. For all other elements, a search over their few calls decides.
 
 use super::Outcome;
-use super::by_model::{ModelCalls, malformed_input, malformed_output};
+use super::by_model::{ModelCalls, malformed_output};
 use super::call::Call;
 use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
 use super::objects::{bit, has_error, name, no_errors, numeric_functions, set_operation};
 use super::options::Unknown;
 use super::values::Numbers;
-use crate::findings::results;
-use crate::history::{ADDS, EventView, OpView};
+use crate::history::{EventView, OpView};
 use crate::model::{Membership, MembershipInput, MembershipOutput};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,11 +23,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// remain if a number that never changes is only an acknowledgement, and if 0 means success.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let group = context.group;
-    let mut adds = results(group.ops(), "add").chain(results(group.ops(), "insert"));
-    let unnamed = adds.find(|(op, result)| op.input().is_null() && !result.is_null());
-    if let Some((op, _)) = unnamed.filter(|_| group.ops().any(|op| !ADDS.contains(&op.verb()))) {
-        return Err(malformed_input(&op, "the element to add"));
-    }
     let has_bits = group.ops().any(|op| bit(&op).is_some());
     let numeric = if has_bits { numeric_functions(context) } else { BTreeMap::new() };
     let has_one = numeric.values().any(|returned| returned[1]);
