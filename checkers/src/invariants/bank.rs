@@ -195,8 +195,11 @@ impl Bank {
 fn partial_reads(group: &KeyGroup<'_>, may_select: bool) -> BTreeSet<usize> {
     let has_argument = |op: &OpView<'_>| !op.input().is_null() && op.output() != Some(op.input());
     let reads = |all: bool| results(group.ops().filter(move |op| all || has_argument(op)), "read");
-    let count = |it: &Value| it.get("balance").map(|_| 1).or_else(|| Some(balances_of(it)?.len()));
-    let counts = |all: bool| reads(all).filter_map(move |it| count(it.1));
+    let count = |(op, it): (OpView<'_>, &Value)| {
+        let id = it.as_pair().map(|row| row.0).filter(|id| !id.is_null() && *id == op.input());
+        it.get("balance").or(id).map(|_| 1).or_else(|| Some(balances_of(it)?.len()))
+    };
+    let counts = |all: bool| reads(all).filter_map(count);
     let are_partial = |all: &bool| counts(*all).all(|it| it < 2) && counts(*all).any(|it| it == 1);
     let all = may_select.then_some(true).into_iter().chain([false]).find(are_partial);
     all.into_iter().flat_map(reads).map(|it| it.0.position).collect()
