@@ -1,7 +1,7 @@
 //! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
 use crate::history::{ADDS, ASKS, EventType, EventView, History, OpView, TAKES};
-use crate::invariants::{feed, is_log, polled_values, put_pairs, watched_values};
+use crate::invariants::{encoded_change, feed, is_log, polled_values};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
 use crate::verdict::Anomaly;
@@ -34,6 +34,7 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
         .or_else(|| wrapped_values(history))
+        .or_else(|| encoded_change(history))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
 }
 
@@ -85,11 +86,11 @@ pub fn accesses<'a>(
     steps.chain(whole)
 }
 
-/// Returns what an operation read, took or watched, unless it is a poll.
+/// Returns what an operation read or took, unless it is a poll.
 fn found(op: OpView<'_>) -> impl Iterator<Item = &Value> {
     let result = op.output().unwrap_or(&Value::Null);
     let reads = accesses(&op, result).filter(|it| it.0 == "r" || ASKS.contains(&it.0));
-    reads.filter(|it| it.0 != "poll").map(|it| it.2).chain(watched_values(op))
+    reads.filter(|it| it.0 != "poll").map(|it| it.2)
 }
 
 /// Returns the words and numbers in the text of a value.
@@ -105,11 +106,9 @@ fn wrapped_values(history: &History) -> Option<String> {
     let steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
     let stores = steps.filter(|it| ADDS.contains(&it.0) || matches!(it.0, "w" | "write" | "send"));
     let swaps = history.ops().filter(|op| op.verb() == "cas").map(|op| op.written());
-    let has_watches = history.names().contains("watch");
-    let puts = history.ops().filter(|_| has_watches).filter_map(|op| put_pairs(op.input()));
-    let stored = stores.map(|it| it.2).chain(swaps).chain(puts.flatten().map(|it| it.1));
+    let stored = stores.map(|it| it.2).chain(swaps);
     let stored: BTreeSet<_> = stored.filter(|it| !it.is_null()).collect();
-    let may_list = !history.names().contains("cas") && !is_log(history) && !has_watches;
+    let may_list = !history.names().contains("cas") && !is_log(history);
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
     for result in history.ops().flat_map(found).chain(polled_values(history)) {
         let own = result.as_items().filter(|_| may_list).unwrap_or(std::slice::from_ref(result));

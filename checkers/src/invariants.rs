@@ -50,7 +50,7 @@ pub use once::check as exactly_once;
 pub use total_queue::{OPERATIONS as QUEUE_OPERATIONS, check as total_queue};
 pub use unique_ids::check as unique_ids;
 pub use watch::check as reliable_watch;
-pub(crate) use watch::{pairs as put_pairs, watched_values};
+pub(crate) use watch::encoded_change;
 
 use crate::findings::{Findings, results};
 use crate::history::{EventType, History, OpView};

@@ -28,7 +28,7 @@
 //! need no explanation, unless only failed puts wrote them, or the history declares that the
 //! store was empty. Cost: O(n log n) for n changes.
 
-use super::Findings;
+use super::{Findings, results};
 use crate::final_phase;
 use crate::history::{EventType, History, OpView, Process};
 use crate::value::Value;
@@ -186,14 +186,21 @@ pub(super) fn malformed(op: &OpView<'_>, findings: &mut Findings) {
 }
 
 /// Returns the pairs that a put wrote.
-pub(crate) fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
+fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
     value.as_list()?.iter().map(Value::as_pair).collect()
 }
 
-/// Returns the values that an operation reported, if it is a watch.
-pub(crate) fn watched_values(op: OpView<'_>) -> impl Iterator<Item = &Value> {
-    let all = op.output().filter(|_| op.verb() == "watch").and_then(messages);
-    all.into_iter().flatten().flat_map(|it| it.changes).map(|(_, value)| value)
+/// Names a change that may be encoded: watches reported several puts, but none as it was written.
+pub(crate) fn encoded_change(history: &History) -> Option<String> {
+    let puts = results(history.ops(), "put").filter_map(|it| it.1.as_pair());
+    let puts: BTreeMap<_, _> = puts.filter_map(|it| it.0.as_int().zip(pairs(it.1))).collect();
+    let all = results(history.ops(), "watch").filter_map(|it| messages(it.1)).flatten();
+    let changes = all.flat_map(|it| it.changes).filter(|it| !it.1.is_null());
+    let seen = changes.filter_map(|((at, key), it)| Some(((key, it), *puts.get(&at)?.first()?)));
+    let seen: BTreeMap<Pair<'_>, Pair<'_>> = seen.collect();
+    let is_plain = puts.values().flatten().any(|pair| seen.contains_key(pair));
+    let ((key, value), put) = seen.into_iter().nth(1).filter(|_| !is_plain)?;
+    Some(format!("The change to {value} of {key} may mean {} of {}. Decode texts", put.1, put.0))
 }
 
 fn messages(value: &Value) -> Option<Vec<Message<'_>>> {
