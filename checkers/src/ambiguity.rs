@@ -15,6 +15,7 @@ const KEYS: &str = "Reads or takes have arguments, but no operation has a key, s
 const OBJECTS: &str = "Results have Java objects or shortened lists, whose text `#object[...]`, \
                        `#<...>` or `...` does not show which are equal. Record their contents as \
                        plain values";
+const BATCHES: &str = "An added list may be a batch. Record an operation for each of its items";
 /// The reason for [`History::without_open_clears`].
 pub const CLEARS: &str = "A transaction without a result writes null, and the history may be right \
                           if that found nothing to delete, and so conflicted with no other write";
@@ -35,6 +36,7 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
         .or_else(|| wrapped_values(history))
         .or_else(|| encoded_change(history))
+        .or_else(|| may_have_batches(history).then(|| BATCHES.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
 }
 
@@ -134,6 +136,20 @@ fn wrapped_values(history: &History) -> Option<String> {
         "No value was found as it was stored, but {item} may mean {value}. Decode texts, and \
          record the values of the rows"
     ))
+}
+
+/// Checks whether the items of an added list were found one by one, and no such list as a whole.
+fn may_have_batches(history: &History) -> bool {
+    let adds = history.ops().filter(|op| ADDS.contains(&op.verb()) && !op.lacks_invocation());
+    let lists: BTreeSet<_> = adds.filter_map(|op| op.input().as_items()).collect();
+    let asks = history.ops().filter(|op| !lists.is_empty() && ASKS.contains(&op.verb()));
+    let found = asks.filter_map(|op| match op.verb() {
+        "read" | "drain" => op.output()?.as_items(),
+        _ => op.output().filter(|it| !it.is_null()).map(std::slice::from_ref),
+    });
+    let found: BTreeSet<&Value> = found.flatten().collect();
+    !found.iter().filter_map(|it| it.as_items()).any(|list| lists.contains(list))
+        && lists.iter().any(|list| !list.is_empty() && list.iter().all(|it| found.contains(it)))
 }
 
 /// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.
