@@ -259,16 +259,13 @@ fn late_init(history: &History) -> Option<String> {
     ))
 }
 
-/// Names an add or a write that `counts`, and that has a value only in its completion. A checker
+/// Names an add or a write that `fits`, and that has a value only in its completion. A checker
 /// that would miss the loss of such a value calls this itself; [`unclear`] doubts only violations.
-pub(crate) fn missing_argument(
-    history: &History,
-    counts: fn(OpView<'_>) -> bool,
-) -> Option<String> {
+pub(crate) fn missing_argument(history: &History, fits: fn(OpView<'_>) -> bool) -> Option<String> {
     let stores = |f: &str| ADDS.contains(&f) || ["enq", "offer", "put", "w", "write"].contains(&f);
     let has_value = |end: EventView<'_>| end.kind() != EventType::Fail && !end.value().is_null();
     let mut unnamed = history.ops().filter(|op| op.input().is_null() && stores(op.f().as_str()));
-    let op = unnamed.find(|op| op.complete.is_some_and(has_value) && counts(*op))?;
+    let op = unnamed.find(|op| op.complete.is_some_and(has_value) && fits(*op))?;
     let (f, index) = (op.f(), op.invoke.index);
     Some(format!(
         "The {f} at index {index} has a value only in its completion, so it is unclear what it \

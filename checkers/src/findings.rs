@@ -104,10 +104,8 @@ impl Findings {
             _ => initial,
         };
         if !items.is_null() && items.as_items().is_none() {
-            self.give_up(format!(
-                "{} needs a list as the initial value, not {items}",
-                self.checker
-            ));
+            let name = self.checker;
+            self.give_up(format!("{name} needs a list as the initial value, not {items}"));
         }
         items.as_items().unwrap_or_default()
     }

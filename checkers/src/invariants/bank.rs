@@ -170,8 +170,7 @@ impl Bank {
             Some(_) => return Err(format!("event {index} needs true or false for `negative`")),
         };
         let accounts = number("accounts")?;
-        let ends = opens().filter(is_granted).filter_map(|op| op.complete);
-        let opened = ends.map(|event| event.index).chain(opened).min();
+        let opened = opens().filter(is_granted).filter_map(|op| op.end()).chain(opened).min();
         Ok(Bank { total: i128::from(total), accounts, negative, opened })
     }
 
@@ -212,12 +211,10 @@ fn usual_total(group: &KeyGroup<'_>, partial: &BTreeSet<usize>) -> (i128, Option
     for (op, balances) in results(group.ops(), "read") {
         if let Some(sum) = sum_of(balances).filter(|_| !partial.contains(&op.position)) {
             totals.entry(sum).or_insert((0, Reverse(op.position))).0 += 1;
-            let end = op.end();
-            opened = opened.min(end).or(end);
+            opened = opened.min(op.end()).or(op.end());
         }
     }
-    let usual = totals.into_iter().max_by_key(|(_, count)| *count);
-    (usual.map_or(0, |(total, _)| total), opened)
+    (totals.into_iter().max_by_key(|(_, count)| *count).map_or(0, |(total, _)| total), opened)
 }
 
 /// Returns the sum of the balances, if there are any and all are integers.

@@ -181,9 +181,7 @@ fn tables(history: &History) -> BTreeMap<Option<&Value>, Table<'_>> {
         }
         let begun = table.begun.entry(op.input()).or_default();
         begun.extend((op.outcome != EventType::Fail).then_some(op.invoke.index));
-        if let (EventType::Ok, Some(end)) = (op.outcome, op.complete) {
-            table.ended.insert(end.index, op);
-        }
+        table.ended.extend(op.output().and(op.end()).map(|end| (end, op)));
     }
     tables
 }

@@ -139,11 +139,9 @@ impl<'a> Queue<'a> {
                 }
                 "dequeue" => queue.dequeue(op, value),
                 "drain" => queue.drain(op, value, findings),
-                _ => match op.outcome {
-                    EventType::Ok => queue.redriven = queue.redriven.max(op.end()),
-                    EventType::Fail => {}
-                    _ => queue.redriven = Some(OpIndex::NEVER),
-                },
+                _ if op.outcome == EventType::Fail => {}
+                _ if op.outcome == EventType::Ok => queue.redriven = queue.redriven.max(op.end()),
+                _ => queue.redriven = Some(OpIndex::NEVER),
             }
         }
         for (op, value) in unclear {

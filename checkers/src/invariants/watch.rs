@@ -277,10 +277,9 @@ impl<'a> Store<'a> {
             return;
         }
         if let Some(put) = self.puts.get(&revision) {
-            findings.add("unexpected-change", [*put, by], || {
-                format!("{}, but the put of this revision did not write {key}.", what())
-            });
-            return;
+            let explain =
+                || format!("{}, but the put of this revision did not write {key}.", what());
+            return findings.add("unexpected-change", [*put, by], explain);
         }
         let Attempts { crashed, used, failed, has_succeeded } =
             self.attempts.entry((key, value)).or_default();

@@ -92,12 +92,8 @@ pub(crate) fn interval(group: &KeyGroup<'_>, at: u32) -> (u32, Option<u32>) {
 
 /// Describes an operation that a model does not have.
 pub(crate) fn unsupported(op: &OpView<'_>, object: &str) -> Unknown {
-    Unknown::Input(format!(
-        "`{} {}` at index {} is not an operation of {object}",
-        op.f(),
-        op.input(),
-        op.invoke.index
-    ))
+    let (f, input, index) = (op.f(), op.input(), op.invoke.index);
+    Unknown::Input(format!("`{f} {input}` at index {index} is not an operation of {object}"))
 }
 
 /// Describes an operation with an invalid argument.
@@ -108,11 +104,9 @@ pub(crate) fn malformed_input(op: &OpView<'_>, expected: &str) -> Unknown {
 
 /// Describes an operation with an invalid result.
 pub(crate) fn malformed_output(op: &OpView<'_>, expected: &str) -> Unknown {
-    let (f, end) = (op.f(), op.complete.unwrap_or(op.invoke));
+    let (f, index, end) = (op.f(), op.invoke.index, op.complete.unwrap_or(op.invoke));
+    let (at, value) = (end.index, end.value());
     Unknown::Input(format!(
-        "the {f} at index {} was answered at index {} with {}, not with {expected}",
-        op.invoke.index,
-        end.index,
-        end.value()
+        "the {f} at index {index} was answered at index {at} with {value}, not with {expected}"
     ))
 }

@@ -164,6 +164,7 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
         (_, Valid::Unknown) => return second,
         _ => {}
     }
+    let is_open = history.initial().is_null() && !history.is_declared_empty();
     let why = format!(
         "The operations fit both {} and {}, but the results fit only one of them. Choose \
          --model {} or --model {}{}",
@@ -171,14 +172,7 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
         other.with_article(),
         first.name(),
         other.name(),
-        if *first == ModelKind::Register
-            && history.initial().is_null()
-            && !history.is_declared_empty()
-        {
-            INITIAL_HINT
-        } else {
-            ""
-        },
+        if *first == ModelKind::Register && is_open { INITIAL_HINT } else { "" },
     );
     let models = report.models.into_keys().map(|name| (name, Valid::Unknown)).collect();
     let CheckerReport { details, figures, .. } = report;

@@ -91,10 +91,8 @@ pub(super) fn check_filled(
     }
     let added = events.len() as u32;
     events.extend(history.events().iter().map(Event::from));
-    for (at, event) in events.iter_mut().enumerate() {
-        event.index = OpIndex(at as u32);
-    }
-    let mut report = match History::from_events(events) {
+    let events = (0..).zip(events).map(|(at, event)| Event { index: OpIndex(at), ..event });
+    let mut report = match History::collect(events) {
         Ok(filled) => check(&filled, added),
         Err(error) => return Some(CheckerReport::unknown(error.to_string())),
     };

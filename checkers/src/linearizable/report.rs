@@ -92,11 +92,8 @@ fn for_all(report: CheckerReport, possible: &[u64], options: &Options<'_>) -> Ch
          did not: {}",
         report.why.as_deref().unwrap_or_default()
     );
-    CheckerReport {
-        details: report.details,
-        figures: report.figures,
-        ..CheckerReport::unknown(why)
-    }
+    let CheckerReport { details, figures, .. } = report;
+    CheckerReport { details, figures, ..CheckerReport::unknown(why) }
 }
 
 /// Checks each key. Crashed operations take effect by their deadlines, if there are any.
