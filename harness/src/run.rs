@@ -60,6 +60,8 @@ pub struct Run {
 pub struct FinishedRun {
     /// The plan.
     pub plan: Plan,
+    /// The source of the operations.
+    pub workload: Box<dyn Workload>,
     /// The run folder.
     pub folder: PathBuf,
     /// The recorded history.
@@ -112,7 +114,7 @@ impl Run {
         let history = recorder.finish()?;
         progress.finish();
 
-        let Run { plan, request, .. } = self;
+        let Run { plan, workload, request, .. } = self;
         let operations = text::count_plain(history.operations().len(), "operation");
         progress.print_line(&format!("checking {operations}"));
         let mut verdict = checking::check(&history, &request);
@@ -130,7 +132,7 @@ impl Run {
             results::write_text(&folder.join(file::TRACE), &trace)?;
         }
         report::write(&folder, &plan, &history, &verdict)?;
-        Ok(FinishedRun { plan, folder, history, verdict, sent, leftovers, lock })
+        Ok(FinishedRun { plan, workload, folder, history, verdict, sent, leftovers, lock })
     }
 
     /// Starts the world, lets the interpreter record its history, and stops it.

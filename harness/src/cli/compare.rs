@@ -10,10 +10,8 @@ use crate::checking::compare::column::Column;
 use crate::checking::compare::service::Service;
 use crate::checking::compare::{Comparison, page, text};
 use crate::checking::{Deadline, load};
-use crate::plan::Plan;
 use crate::plan::catalog::{self, TargetChoice::External};
-use crate::plan::duration;
-use crate::plan::script::Script;
+use crate::plan::{Plan, duration, script::Script};
 use crate::run::{FinishedRun, Run, machine, results::StoredVerdict};
 use crate::secret;
 use crate::terminal::{interrupt, out, output};
@@ -246,7 +244,7 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
             let advice = format!("{resize}run each alone and compare their folders");
             return Err(usage_error(format!("{sizes} have different default sizes: {advice}")));
         }
-        let (plan, file) = plan(args, &run_options, configuration)?;
+        let (plan, file) = plan(configuration, run_options.clone(), args.sim)?;
         run_options.seed = Some(plan.seed.0);
         run_options.nemesis_min = Some(plan.nemesis_min);
         run_options.workload = Some(plan.workload.clone());
@@ -279,17 +277,8 @@ fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
     for (mut run, name) in runs.into_iter().zip(names) {
         run.plan.script.clone_from(&script);
         let file = run.subject.file().cloned();
-        let workload = Run::new(run.plan.clone(), file.clone())?.workload;
         let (done, mut column, consistent) = carry_out(args, run, name)?;
-        // A run whose preparation never succeeded has only the attempts, and no load.
-        let replays = workload.can_be_replayed() && workload.is_prepared(done.history.events());
-        // A run that ended early, as with `--fail-fast`, has no operations for the later faults.
-        let is_whole = final_phase::begin(&done.history).is_some();
-        // In another run, a remove may follow an add that was read but never acknowledged. An
-        // observed-remove set may then keep the element, and only the bundled one says so.
-        if replays && is_whole && done.history.ops().all(|op| op.f().as_str() != "remove") {
-            script.get_or_insert_with(|| Script::record(&done.history, done.plan.concurrency));
-        }
+        script = script.or_else(|| script_of(&done));
         let mut fault_free = Valid::Unknown;
         if !done.plan.schedule.is_empty() {
             let mut plan =
@@ -303,21 +292,28 @@ fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
     Ok(columns)
 }
 
-fn plan(
-    args: &Args,
-    run_options: &RunOptions,
-    configuration: &Configuration,
-) -> Result<(Plan, Option<TargetFile>)> {
-    let mut run_options = run_options.clone();
-    // The target's own options override those given for all targets.
+/// Returns the operations of a run, if they are a fair test in another.
+fn script_of(FinishedRun { plan, workload, history, .. }: &FinishedRun) -> Option<Script> {
+    let is_fair = workload.can_be_replayed()
+        // A run whose preparation never succeeded has only the attempts, and no load.
+        && workload.is_prepared(history.events())
+        // A run that ended early, as with `--fail-fast`, has no operations for the later faults.
+        && final_phase::begin(history).is_some()
+        // In another run, a remove may follow an add that was read but never acknowledged. An
+        // observed-remove set may then keep the element, and only the bundled one says so.
+        && history.ops().all(|op| op.f().as_str() != "remove");
+    is_fair.then(|| Script::record(history, plan.concurrency))
+}
+
+/// Returns the plan of one target. Its own options override those given for all targets.
+fn plan(own: &Configuration, mut all: RunOptions, sim: bool) -> Result<(Plan, Option<TargetFile>)> {
     let key = |option: &String| option.split('=').next().map(str::to_owned);
-    let own: Vec<_> = configuration.options.iter().map(key).collect();
-    run_options.target_options.retain(|option| !own.contains(&key(option)));
-    run_options.target_options.extend(configuration.options.iter().cloned());
-    run_options.bugs.extend(configuration.bugs.iter().cloned());
-    let (mut plan, file) = plans::plan(&configuration.target, &run_options)?;
-    if args.sim {
-        catalog::simulated(&configuration.target)?;
+    all.target_options.retain(|option| own.options.iter().all(|it| key(it) != key(option)));
+    all.target_options.extend(own.options.iter().cloned());
+    all.bugs.extend(own.bugs.iter().cloned());
+    let (mut plan, file) = plans::plan(&own.target, &all)?;
+    if sim {
+        catalog::simulated(&own.target)?;
         plan.conditions = Some(Conditions::default());
         // A violated invariant would end one run early, although no client notices it.
         plan.clients_only = true;
@@ -334,23 +330,21 @@ fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column
     let mut done = args.options.output.run(run)?;
     // The next run starts before this one is dropped.
     done.leftovers = Leftovers::default();
-    // Recorded operations do not retry a preparation that fails, such as the `open` of a bank.
-    let own = Run::new(Plan { script: None, ..done.plan.clone() }, file)?;
-    if done.plan.script.is_some() && !own.workload.is_prepared(done.history.events()) {
-        return carry_out(args, own, name);
-    }
     let (source, deadline) = (done.folder.display().to_string(), Deadline::after(args.timeout));
     let column = Column::within(name, source, done.history.clone(), deadline);
     let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);
+    // Recorded operations do not retry a preparation that fails, such as the `open` of a bank.
+    let is_untested = !done.workload.is_prepared(done.history.events());
     // Recorded clients are idle wherever a fault made the first target wait, which hides anomalies.
-    let has_faults = !done.plan.schedule.is_empty();
-    if done.plan.script.is_some() && has_faults && done.verdict.valid != Valid::False {
-        let severity = |verdict: Valid, model: Valid| {
-            (verdict == Valid::False, model == Valid::False, verdict == Valid::Unknown)
+    let may_hide = !done.plan.schedule.is_empty() && done.verdict.valid != Valid::False;
+    if done.plan.script.is_some() && (is_untested || may_hide) {
+        let severity = |FinishedRun { verdict, .. }: &FinishedRun, model: Valid| {
+            (verdict.valid == Valid::False, model == Valid::False, verdict.valid == Valid::Unknown)
         };
-        let (again, shown, model) = carry_out(args, own, column.name.clone())?;
-        if severity(again.verdict.valid, model) > severity(done.verdict.valid, consistent) {
-            return Ok((again, shown, model));
+        let own = Run::new(Plan { script: None, ..done.plan.clone() }, file)?;
+        let (next, shown, model) = carry_out(args, own, column.name.clone())?;
+        if is_untested || severity(&next, model) > severity(&done, consistent) {
+            return Ok((next, shown, model));
         }
     }
     Ok((done, column, consistent))
