@@ -31,6 +31,10 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+/// Workload options that need a feature which a client may lack, and would then seem to violate.
+const FEATURES: [&str; 8] =
+    ["dead-letters", "long", "progress", "subscribe", "txn", "type", "versions", "views"];
+
 /// Show which consistency models histories or databases satisfy.
 #[derive(clap::Args, Debug)]
 #[command(
@@ -227,8 +231,7 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         machine::keep_network();
     }
     let mut run_options = args.options.clone();
-    let (mut plans, mut options) = (Vec::new(), BTreeMap::<String, String>::new());
-    let mut first: Option<(String, u16)> = None;
+    let (mut plans, mut first) = (Vec::new(), None::<(String, u16)>);
     for configuration in configurations {
         let target = &configuration.target;
         // Before its plan, whose errors would blame a size that the user has not chosen.
@@ -252,33 +255,33 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
             first = Some((plan.target.clone(), plan.nodes));
             run_options.nodes = Some(plans::Nodes::Count(plan.nodes));
         }
-        options.extend(plan.workload_options.clone());
         plans.push((plan, file));
     }
     let faults = || plans.iter().map(|(_, file)| file.as_ref().and_then(|it| it.nemesis.as_ref()));
     if run_options.nemesis.is_none() && faults().min() != faults().max() {
         return Err(usage_error("these targets have different default faults: set --nemesis"));
     }
-    // Every target gets the workload options that any of them needs. Otherwise a target without
-    // compare-and-set, for example, would spend its run on refusing the operations of another one.
-    // Optional features are not shared: a client that ignores versions would seem to violate them.
-    options.retain(|name, _| !matches!(name.as_str(), "versions" | "views" | "dead-letters"));
+    // Targets get each other's workload options, but their own prevail. Otherwise a target without
+    // compare-and-set, for example, would not run the same operations as the others.
+    let mut all: Vec<_> = plans.iter().rev().flat_map(|it| it.0.workload_options.clone()).collect();
+    all.retain(|(name, value)| value == "0" || !FEATURES.contains(&name.as_str()));
     for (plan, _) in &mut plans {
-        plan.workload_options.extend(options.clone());
+        plan.workload_options = all.iter().cloned().chain(plan.workload_options.clone()).collect();
     }
     plans.into_iter().map(|(plan, file)| Run::new(plan, file)).collect()
 }
 
 /// Runs all targets, each with and without faults. The first run generates the operations, and
-/// the others repeat them if they can. Otherwise they only have the same seed.
+/// those with the same workload options repeat them if they can. The rest only have the same seed.
 fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
     let names: Vec<String> = runs.iter().map(|run| name_of(&run.plan, &runs)).collect();
-    let (mut columns, mut script) = (Vec::new(), None);
+    let (mut columns, mut scripts) = (Vec::new(), BTreeMap::<_, Option<Script>>::new());
     for (mut run, name) in runs.into_iter().zip(names) {
-        run.plan.script.clone_from(&script);
+        let script = scripts.entry(run.plan.workload_options.clone()).or_default();
+        run.plan.script.clone_from(script);
         let file = run.subject.file().cloned();
         let (done, mut column, consistent) = carry_out(args, run, name)?;
-        script = script.or_else(|| script_of(&done));
+        *script = script.take().or_else(|| script_of(&done));
         let mut fault_free = Valid::Unknown;
         if !done.plan.schedule.is_empty() {
             let mut plan =

@@ -413,6 +413,25 @@ fn compared_files_do_not_share_optional_features() {
     assert_eq!(plan["workload_options"].to_string(), r#"{"streams":"2"}"#);
 }
 
+#[test]
+fn compared_files_with_different_options_keep_them_and_their_own_load() {
+    let bench = Bench::new();
+    let client = r#"sed -u -e '/send/c{"type":"fail"}' -e 'c{"type":"ok","value":[]}'"#;
+    for (name, own) in [("a", "key-count = 1, txn = 1"), ("b", "key-count = 2")] {
+        let file = format!(
+            "client = {client:?}\npromises = {{ log = 'log' }}\nworkload_options = {{ {own} }}"
+        );
+        std::fs::write(bench.folder.path().join(format!("{name}.toml")), file).unwrap();
+    }
+    let args = "compare --targets a.toml,b.toml -t 200ms --recovery 200ms --nemesis none";
+    let ran = bench.quorate(&args.split(' ').collect::<Vec<_>>());
+    assert!(ran.expect(0).stderr.contains("key-count=1"), "{}", ran.stderr);
+    let plan = std::fs::read(bench.latest().join("plan.json")).unwrap();
+    let plan: Value = serde_json::from_slice(&plan).unwrap();
+    assert_eq!(plan["workload_options"].to_string(), r#"{"key-count":"2"}"#);
+    assert!(plan["script"].is_null() && ran.stderr.matches(" in results/b-log/").count() == 1);
+}
+
 /// `program` is replaced, so the database need not be installed.
 #[test]
 fn known_databases_bring_their_clients() {
