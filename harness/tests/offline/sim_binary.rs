@@ -354,6 +354,21 @@ fn an_option_replaces_the_one_in_a_url() {
 }
 
 #[test]
+fn a_workload_names_the_isolation_level_that_it_needs() {
+    let bench = tempfile::tempdir().unwrap();
+    for (workload, why) in [
+        ("bank", "needs at least isolation=repeatable-read"),
+        ("g2", "needs at least isolation=serializable"),
+        ("queue", "does not list the workload"),
+    ] {
+        let args = ["run", "postgres", "-w", workload, "--target-opt", "isolation=read-committed"];
+        let output = quorate(bench.path(), &args);
+        expect(&output, 254);
+        assert!(String::from_utf8_lossy(&output.stderr).contains(why), "{workload}");
+    }
+}
+
+#[test]
 fn mistakes_are_named_without_passwords() {
     let bench = tempfile::tempdir().unwrap();
     let stderr = |line: &str| {

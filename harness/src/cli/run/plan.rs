@@ -4,8 +4,6 @@
 //! everything that the user did not set. It starts no nodes and enters no namespaces.
 
 use super::{FaultAim, Nodes, RunOptions};
-use crate::checking;
-use crate::errln;
 use crate::plan::catalog::{self, ExternalTarget, TargetChoice};
 use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::remote::Remote;
@@ -13,11 +11,10 @@ use crate::plan::{
     CONCURRENCY_MAX, External, Limits, Plan, Presentation, SubjectKind, defaults, duration,
 };
 use crate::run::{Run, machine};
-use crate::secret;
-use crate::text;
 use crate::usage::{usage_error, usage_error_from};
 use crate::world::external::file::{TargetFile, fill};
-use crate::world::external::schemes;
+use crate::world::external::{schemes, sql::Level};
+use crate::{checking, errln, secret, text};
 use anyhow::Result;
 use quorate_checkers::models::{DecidedBy, Family, Model};
 use quorate_targets::seed::Seed;
@@ -176,6 +173,11 @@ fn external(
     let wanted = args.workload.as_deref().or(first).unwrap_or("register");
     let entry = workloads::find(wanted).map_err(usage_error_from)?;
     let Some(promise) = promises.get(wanted).cloned() else {
+        let fits = |level: &Level| file.workloads_at(*level, &options).contains_key(wanted);
+        if let Some(level) = Level::ALL.into_iter().find(fits) {
+            let why = format!("{argument}: the workload {wanted} needs at least isolation={level}");
+            return Err(usage_error(why));
+        }
         let known: Vec<&str> = promises.keys().map(String::as_str).collect();
         return Err(usage_error(format!(
             "{argument} does not list the workload {wanted}, only {}. If its client supports the operations, add this to the file: promises = {{ {wanted} = \"{}\" }}",

@@ -59,7 +59,7 @@ const KEYS: [&str; 25] = [
 const NODE_KEYS: [&str; 5] = ["setup", "start", "ready", "client", "leader"];
 
 /// Texts by name, such as the values of options.
-type Texts = BTreeMap<String, String>;
+pub(super) type Texts = BTreeMap<String, String>;
 
 /// An error in a target file, with its position.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -253,20 +253,22 @@ impl TargetFile {
     /// Returns the workloads that the database supports with these options, each with the
     /// consistency model that it is checked against.
     pub fn workloads(&self, options: &Texts) -> Texts {
+        let queries = self.client_queries(options);
+        let lowest = queries.iter().filter_map(|query| sql::level(query).ok()).min();
+        self.workloads_at(lowest.unwrap_or(sql::Level::Serializable), options)
+    }
+
+    /// The same for another isolation level, which matters only to the built-in SQL clients.
+    pub(crate) fn workloads_at(&self, level: sql::Level, options: &Texts) -> Texts {
         if !self.promises.is_empty() {
             let filled = |(name, model): (&String, &String)| (name.clone(), fill(model, options));
             return self.promises.iter().map(filled).collect();
         }
-        let known = if let Some(scheme) = self.client_url().and_then(|it| schemes::scheme(&it.0)) {
-            let queries = self.client_queries(options);
-            let lowest = queries.iter().filter_map(|query| sql::level(query).ok()).min();
-            let has_replicas = queries.iter().any(|query| query.contains("writes="));
-            scheme.promises(lowest.unwrap_or(sql::Level::Serializable), has_replicas)
-        } else {
-            let register = registry::find("register").into_iter();
-            register.map(|entry| (entry, checking::default_guarantee(entry))).collect()
+        let Some(scheme) = self.client_url().and_then(|it| schemes::scheme(&it.0)) else {
+            return [("register".to_owned(), "linearizable".to_owned())].into();
         };
-        known.into_iter().map(|(entry, model)| (entry.name.to_owned(), model.to_owned())).collect()
+        let has_replicas = self.client_queries(options).iter().any(|it| it.contains("writes="));
+        scheme.promises(level, has_replicas)
     }
 
     /// Returns the client of the first node with these options filled in.

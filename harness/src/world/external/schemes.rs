@@ -1,6 +1,6 @@
 //! The table of the built-in clients, by the scheme of their URLs.
 
-use super::{etcd, http, sql, template};
+use super::{etcd, file::Texts, http, sql, template};
 use crate::checking;
 use quorate_targets::names::UnknownName;
 use quorate_workloads::registry;
@@ -142,17 +142,13 @@ impl Scheme {
 
     /// Returns the workloads that it supports, each with the model that it is checked against.
     /// The arguments matter only for SQL databases.
-    pub(super) fn promises(
-        &self,
-        level: sql::Level,
-        has_replicas: bool,
-    ) -> Vec<(&'static registry::Entry, &'static str)> {
-        let known = registry::WORKLOADS.iter().filter(|entry| (self.runs)(entry));
-        if is_sql(self.name) {
-            let promise = |entry| Some((entry, sql::promise(entry, level, has_replicas)?));
-            return known.filter_map(promise).collect();
-        }
-        known.map(|entry| (entry, checking::default_guarantee(entry))).collect()
+    pub(super) fn promises(&self, level: sql::Level, has_replicas: bool) -> Texts {
+        let promise = |entry: &registry::Entry| {
+            let model = is_sql(self.name).then(|| sql::promise(entry, level, has_replicas));
+            let model = model.unwrap_or_else(|| Some(checking::default_guarantee(entry)))?;
+            Some((entry.name.to_owned(), model.to_owned()))
+        };
+        registry::WORKLOADS.iter().filter(|entry| (self.runs)(entry)).filter_map(promise).collect()
     }
 
     /// Checks that all options in the query of a URL are known. The URL may contain placeholders.
