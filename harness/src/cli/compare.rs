@@ -6,20 +6,17 @@
 use super::input::Input;
 use super::run::{self as plans, Output, RunOptions};
 use super::{Format, usage_error};
-use crate::checking::compare::column::Column;
-use crate::checking::compare::service::Service;
-use crate::checking::compare::{Comparison, page, text};
+use crate::checking::compare::{Comparison, column::Column, page, service::Service, text};
 use crate::checking::{Deadline, load};
-use crate::plan::catalog::{self, TargetChoice::External};
+use crate::plan::catalog::{self, TargetChoice};
 use crate::plan::{Plan, duration, script::Script};
 use crate::run::{FinishedRun, Run, machine, results::StoredVerdict};
-use crate::secret;
 use crate::terminal::{interrupt, out, output};
 use crate::text::count;
 use crate::world::Leftovers;
 use crate::world::external::{file::TargetFile, template};
 use crate::world::processes::StartError;
-use crate::{errln, outln};
+use crate::{errln, outln, secret};
 use anyhow::{Result, ensure};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args as _, Command};
@@ -233,17 +230,19 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
     let mut run_options = args.options.clone();
     let (mut plans, mut first) = (Vec::new(), None::<(String, u16)>);
     for configuration in configurations {
-        let target = &configuration.target;
+        let choice = catalog::target_choice(&configuration.target, &mut BTreeMap::new())?;
+        let (name, own, is_fixed) = match &choice {
+            TargetChoice::BuiltIn(it) => (it.name, it.nodes, false),
+            TargetChoice::External(it) => (&*it.name, it.file.nodes, it.file.starts_nodes()),
+        };
         // Before its plan, whose errors would blame a size that the user has not chosen.
         if let Some((first, nodes)) = &first
-            && let External(own) = catalog::target_choice(target, &mut BTreeMap::new())?
-            && own.file.starts_nodes()
-            && own.file.nodes != *nodes
+            && (*nodes != own && is_fixed || *nodes == 1 && own > 1)
         {
-            let [one, other] = [*nodes, own.file.nodes].map(|it| count(usize::from(it), "node"));
-            let sizes = format!("{first} ({one}) and {} ({other})", own.name);
+            let [one, other] = [*nodes, own].map(|it| count(usize::from(it), "node"));
+            let sizes = format!("{first} ({one}) and {name} ({other})");
             // A single server cannot grow, and a cluster of one node has no replicas.
-            let resize = if own.file.nodes.min(*nodes) > 1 { "set --nodes, or " } else { "" };
+            let resize = if own.min(*nodes) > 1 { "set --nodes, or " } else { "" };
             let advice = format!("{resize}run each alone and compare their folders");
             return Err(usage_error(format!("{sizes} have different default sizes: {advice}")));
         }

@@ -243,6 +243,7 @@ fn targets_do_not_get_a_size_that_they_are_not_made_for() {
         ("run mine.toml --nodes 3", "mine.toml starts a single server"),
         ("compare --targets raft-kv,postgres -n 5", "postgres starts a single server"),
         ("compare --targets raft-kv,postgres", "raft-kv (5 nodes) and postgres (1 node) have"),
+        ("compare --targets redis,eventual", "redis (1 node) and eventual (5 nodes) have"),
         ("compare --targets postgres-replica,postgres", "default sizes: run each alone"),
         ("compare --targets postgres,postgres-replica -w append", "different default sizes"),
         ("compare --targets raft-kv,etcd", "raft-kv (5 nodes) and etcd (3 nodes) have different"),
