@@ -279,14 +279,14 @@ fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
         let script = scripts.entry(run.plan.workload_options.clone()).or_default();
         run.plan.script.clone_from(script);
         let file = run.subject.file().cloned();
-        let (done, mut column, consistent) = carry_out(args, run, name)?;
+        let (done, mut column, consistent) = carry_out(args, run, Some(&name))?;
         *script = script.take().or_else(|| script_of(&done));
         let mut fault_free = Valid::Unknown;
         if !done.plan.schedule.is_empty() {
             let mut plan =
                 Plan { script: script.clone(), command: String::new(), ..done.plan.clone() };
             plan.draw_faults(&[]);
-            (_, _, fault_free) = carry_out(args, Run::new(plan, file)?, String::new())?;
+            (_, _, fault_free) = carry_out(args, Run::new(plan, file)?, None)?;
         }
         column.service = Some(Service::of(&done, consistent, fault_free));
         columns.push(column);
@@ -325,26 +325,26 @@ fn plan(own: &Configuration, mut all: RunOptions, sim: bool) -> Result<(Plan, Op
 
 /// Carries out a run and checks its models. Also returns whether it satisfies the strongest one, or
 /// passes the workload's own check if no model applies. If recorded operations may have tested too
-/// little, the target also runs with its own load, and the worse run counts.
-fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column, Valid)> {
+/// little, the target also runs its own load, and the worse run counts. Only named runs are shown.
+fn carry_out(args: &Args, run: Run, name: Option<&str>) -> Result<(FinishedRun, Column, Valid)> {
     ensure!(!interrupt::is_requested(), StartError::Interrupted);
     let file = run.subject.file().cloned();
     let mut done = args.options.output.run(run)?;
     // The next run starts before this one is dropped.
     done.leftovers = Leftovers::default();
     let (source, deadline) = (done.folder.display().to_string(), Deadline::after(args.timeout));
-    let column = Column::within(name, source, done.history.clone(), deadline);
+    let column = Column::within(name.unwrap_or("").into(), source, done.history.clone(), deadline);
     let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);
     // Recorded operations do not retry a preparation that fails, such as the `open` of a bank.
     let is_untested = !done.workload.is_prepared(done.history.events());
-    // Recorded clients are idle wherever a fault made the first target wait, which hides anomalies.
-    let may_hide = !done.plan.schedule.is_empty() && done.verdict.valid != Valid::False;
+    // Recorded clients are idle wherever they waited for the first target, which hides anomalies.
+    let may_hide = name.is_some() && done.verdict.valid != Valid::False;
     if done.plan.script.is_some() && (is_untested || may_hide) {
         let severity = |FinishedRun { verdict, .. }: &FinishedRun, model: Valid| {
             (verdict.valid == Valid::False, model == Valid::False, verdict.valid == Valid::Unknown)
         };
         let own = Run::new(Plan { script: None, ..done.plan.clone() }, file)?;
-        let (next, shown, model) = carry_out(args, own, column.name.clone())?;
+        let (next, shown, model) = carry_out(args, own, name)?;
         if is_untested || severity(&next, model) > severity(&done, consistent) {
             return Ok((next, shown, model));
         }

@@ -424,6 +424,15 @@ fn clients_that_wait_at_the_first_target_hide_no_stale_reads_of_the_next() {
     assert!(text.contains("raft-kv: PC/EC, raft-kv:bug=stale-read: PA/"), "{text}");
 }
 
+#[test]
+fn a_slow_first_target_hides_no_anomalies_of_the_next() {
+    let text = simulate(
+        "shards:commit=spanner,uncertainty-ms=200,raft-kv:isolation=snapshot -n 3 -w append \
+         --nemesis none -t 2 --seed 3",
+    );
+    assert!(text.contains("G2-item"), "{text}");
+}
+
 /// Compares simulated targets in short runs without faults, which must show no anomalies.
 fn expect_no_anomalies(args: &str) {
     let bench = tempfile::tempdir().unwrap();
