@@ -35,7 +35,7 @@ const FEATURES: [&str; 8] =
 /// Show which consistency models histories or databases satisfy.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Examples:\n  quorate compare results/latest my-history.jsonl\n  quorate compare a.edn b.edn --html compare.html\n  quorate compare --targets raft-kv,raft-kv:bug=stale-read --workload register --nemesis partition --seed 7\n  quorate compare --targets raft-kv --workload append --sim --format json\n  quorate compare --targets shards:commit=2pc,shards:commit=paxos --nemesis power\n\nAppend options to a target's name: NAME:KEY=VALUE,KEY=VALUE; `bug` is an option too.\nThe exit code is 0 whatever the models."
+    after_help = "Examples:\n  quorate compare results/latest my-history.jsonl\n  quorate compare a.edn b.edn --html compare.html\n  quorate compare --targets raft-kv,raft-kv:bug=stale-read --nemesis partition --nemesis-aim leader --nemesis-interval 2s --seed 1\n  quorate compare --targets raft-kv --workload append --sim --format json\n  quorate compare --targets shards:commit=2pc,shards:commit=paxos --nemesis power\n\nAppend options to a target's name: NAME:KEY=VALUE,KEY=VALUE; `bug` is an option too.\nThe exit code is 0 whatever the models."
 )]
 pub struct Args {
     /// History files (`-` is stdin), or run folders
