@@ -29,7 +29,7 @@ use quorate_checkers::history::Nanos;
 use quorate_checkers::protocol;
 use quorate_targets::node::Status;
 use simulated_network::SimulatedNetwork;
-use std::path::Path;
+use std::path::{Path, absolute};
 use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::mpsc;
@@ -38,7 +38,9 @@ use tokio::sync::mpsc;
 pub(super) fn start(plan: Maelstrom, run: &Plan, folder: &Path) -> Result<Processes, StartError> {
     let (members, seed, folder) = (plan.members.clone(), run.seed, folder.to_path_buf());
     preflight(&folder, &members, run.concurrency)?;
-    let program = std::fs::canonicalize(&plan.program)?;
+    // A script finds its files beside its real path. A binary may depend on the path of its link.
+    let is_script = std::fs::read(&plan.program).is_ok_and(|bytes| bytes.starts_with(b"#!"));
+    let program = if is_script { plan.program.canonicalize()? } else { absolute(&plan.program)? };
     let epoch = Instant::now();
     let mut world = Processes::new(epoch)?;
     let links = world.links.insert(Arc::new(Links::new(&members, epoch, 0)));

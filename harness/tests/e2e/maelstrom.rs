@@ -196,6 +196,22 @@ read -r request"#;
     }
 }
 
+/// Python finds its virtual environment by the path of its link.
+#[test]
+fn links_are_resolved_only_for_scripts() {
+    let bench = Bench::new();
+    let real = script(&bench, "real", "#!/bin/sh\necho \"name=${0##*/}\" >&2\n");
+    for (target, name, expected) in
+        [(real.as_path(), "script", "name=real"), (Path::new("/bin/bash"), "shell", "name=shell")]
+    {
+        std::os::unix::fs::symlink(target, bench.folder.path().join(name)).unwrap();
+        let test = "maelstrom test -w echo --node-count 1 --format json --bin".split(' ');
+        let arguments: Vec<_> = test.chain([name, "--", "-c", "echo name=${0##*/} >&2"]).collect();
+        let verdict = bench.quorate(&arguments).expect(1).verdict().to_string();
+        assert!(verdict.contains(expected), "{verdict}");
+    }
+}
+
 #[test]
 fn a_program_that_cannot_be_executed_is_explained() {
     let bench = Bench::new();
