@@ -116,7 +116,7 @@ pub fn main() -> ExitCode {
     let ended = catch_unwind(AssertUnwindSafe(|| dispatch(cli.command, &matches)));
     let code = ended.unwrap_or(Ok(ExitCode::from(EXIT_FAILURE))).unwrap_or_else(|error| {
         errln!("quorate: {}", secret::hide_words(&format!("{error:#}")));
-        if matches!(error.downcast_ref(), Some(StartError::Interrupted)) {
+        if matches!(error.downcast_ref(), Some(StartError::Interrupted | StartError::Suspended)) {
             return exit_code(Valid::Unknown);
         }
         let usage = error.downcast_ref::<UsageError>().is_some();

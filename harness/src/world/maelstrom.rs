@@ -69,7 +69,6 @@ pub(super) fn start(plan: Maelstrom, run: &Plan, folder: &Path) -> Result<Proces
             return Err(StartError::Interrupted);
         }
         Err(error) => {
-            world.threads.check_awake()?;
             // Earlier events would only repeat the reason.
             while world.poll(Nanos(0)).is_some() {}
             let _ = world.threads.sender.send(not_started(error)?);

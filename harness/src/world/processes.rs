@@ -55,6 +55,9 @@ pub enum StartError {
     /// The user interrupted the start, or a series of runs.
     #[error("interrupted before the test was complete")]
     Interrupted,
+    /// The harness did not run for so long that timeouts say nothing about the nodes.
+    #[error("Quorate was suspended for several seconds, for example by Ctrl-Z")]
+    Suspended,
 }
 
 /// The kind of nodes, with the state that only this kind has.
@@ -134,17 +137,18 @@ impl Processes {
 
     /// Waits for a task that starts processes, unless the user interrupts it. The task runs on a
     /// worker thread, not on this one, because processes die with the thread that starts them.
-    pub(super) fn launch<T: Send + 'static>(
+    pub(super) fn launch<T: Send + 'static, E: Send + 'static>(
         &self,
-        task: impl Future<Output = T> + Send + 'static,
-    ) -> Result<T, StartError> {
+        task: impl Future<Output = Result<T, E>> + Send + 'static,
+    ) -> Result<Result<T, E>, StartError> {
         let abandoned = |_| StartError::Machine(anyhow::anyhow!("the start was abandoned"));
-        self.threads.runtime.block_on(async {
+        let started = self.threads.runtime.block_on(async {
             tokio::select! {
                 started = tokio::spawn(task) => started.map_err(abandoned),
                 () = interrupt::requested() => Err(StartError::Interrupted),
             }
-        })
+        })?;
+        if started.is_ok() { Ok(started) } else { self.threads.check_awake().map(|()| started) }
     }
 
     /// Applies the faults to this cluster from now on, and reports the exits of its nodes.

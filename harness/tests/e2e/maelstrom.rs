@@ -212,6 +212,18 @@ fn links_are_resolved_only_for_scripts() {
     }
 }
 
+/// The node suspends the parent of its supervisor, and exits without an answer to `init`.
+#[test]
+fn a_start_that_fails_after_a_suspension_is_unknown() {
+    const NODE: &str = "#!/bin/sh
+read -r _ _ _ quorate _ </proc/$PPID/stat
+kill -STOP $quorate; sleep 6; kill -CONT $quorate
+";
+    let bench = Bench::new();
+    let ran = run(&bench, "echo", &script(&bench, "node.sh", NODE), "--node-count 1");
+    assert!(ran.expect(2).stderr.contains("suspended"), "{}", ran.stderr);
+}
+
 #[test]
 fn a_program_that_cannot_be_executed_is_explained() {
     let bench = Bench::new();
