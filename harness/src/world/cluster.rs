@@ -93,6 +93,9 @@ pub enum ClusterError {
     /// Quorate or the machine has failed, and not the database.
     #[error(transparent)]
     Harness(#[from] anyhow::Error),
+    /// An interrupt of the harness has also ended it.
+    #[error("the start of a node was interrupted")]
+    Interrupted,
     /// It did not become ready.
     #[error("node {node} did not start: {ended}")]
     Ended {
@@ -120,13 +123,15 @@ impl ClusterError {
     }
 }
 
-/// A node that exited although it was not killed.
+/// The end of a process of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UnexpectedExit {
+pub struct NodeExit {
     /// The node.
     pub node: NodeId,
     /// Exit status and last log lines.
     pub reason: String,
+    /// Whether an interrupt reached it before it had left the process group of the harness.
+    pub is_interrupt: bool,
 }
 
 /// The result of an action on several nodes.
@@ -154,7 +159,7 @@ impl ActionResult {
 /// The processes of the nodes.
 pub struct Cluster {
     launch: Arc<dyn Launch>,
-    exits: UnboundedSender<UnexpectedExit>,
+    exits: UnboundedSender<NodeExit>,
     nodes: BTreeMap<NodeId, Member>,
 }
 
@@ -174,7 +179,7 @@ impl Cluster {
         setup: Setup,
         network: Proxies,
         book: AddressBook,
-        exits: UnboundedSender<UnexpectedExit>,
+        exits: UnboundedSender<NodeExit>,
     ) -> Result<Cluster, ClusterError> {
         let token = format!("{:032x}", rand::random::<u128>());
         Cluster::launch(Arc::new(bundled::Bundled { setup, network, book, token }), exits).await
@@ -184,7 +189,7 @@ impl Cluster {
     /// killed.
     pub async fn launch(
         launch: Arc<dyn Launch>,
-        exits: UnboundedSender<UnexpectedExit>,
+        exits: UnboundedSender<NodeExit>,
     ) -> Result<Cluster, ClusterError> {
         let mut cluster = Cluster { launch, exits, nodes: BTreeMap::new() };
         let members = cluster.members().to_vec();
@@ -319,13 +324,6 @@ impl Cluster {
         }
         Ok(())
     }
-}
-
-/// Returns whether an interrupt ended a process that had not yet left the group of the harness.
-/// No crash looks like this: bundled nodes raise none of these, and supervisors exit with a code.
-pub(super) fn was_interrupted(ended: &str) -> bool {
-    let interrupts = ["signal: 1 (SIGHUP)", "signal: 2 (SIGINT)", "signal: 15 (SIGTERM)"];
-    interrupts.iter().any(|status| ended.starts_with(status))
 }
 
 /// Returns the folder of a node in a run folder.

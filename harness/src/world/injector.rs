@@ -5,7 +5,7 @@ use crate::plan::nemesis::{
 };
 use crate::usage::with_sources;
 use crate::world::WorldEvent;
-use crate::world::cluster::{ActionResult, Cluster, ClusterError, UnexpectedExit, was_interrupted};
+use crate::world::cluster::{ActionResult, Cluster, ClusterError, NodeExit};
 use crate::world::network::Links;
 use crate::world::remote::Faults;
 use crate::world::statuses::{self, StatusSource};
@@ -79,7 +79,7 @@ impl Injector {
     pub(super) async fn run(
         mut self,
         mut commands: UnboundedReceiver<Command>,
-        mut exits: UnboundedReceiver<UnexpectedExit>,
+        mut exits: UnboundedReceiver<NodeExit>,
     ) {
         loop {
             tokio::select! {
@@ -107,9 +107,9 @@ impl Injector {
         }
     }
 
-    fn report(&self, UnexpectedExit { node, reason }: UnexpectedExit) {
+    fn report(&self, NodeExit { node, reason, is_interrupt }: NodeExit) {
         self.cluster.handle_exit(node);
-        let crash = (!was_interrupted(&reason)).then_some(WorldEvent::NodeDied { node, reason });
+        let crash = (!is_interrupt).then_some(WorldEvent::NodeDied { node, reason });
         let _ = self.events.send(crash.unwrap_or(WorldEvent::Interrupted));
     }
 
@@ -243,14 +243,6 @@ fn outcome_of(events: &Sender<WorldEvent>, result: ActionResult, idle: &str) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::os::unix::process::ExitStatusExt;
-    use std::process::ExitStatus;
-
-    #[test]
-    fn only_the_signals_that_end_a_run_are_interrupts() {
-        let interrupts = |raw: &i32| was_interrupted(&ExitStatus::from_raw(*raw).to_string());
-        assert_eq!((0..32).filter(interrupts).collect::<Vec<_>>(), [1, 2, 15]);
-    }
 
     #[test]
     fn a_log_is_in_the_outcome_but_not_in_the_reason_for_the_end_of_the_run() {

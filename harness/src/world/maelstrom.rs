@@ -17,7 +17,7 @@ mod transmission;
 use crate::plan::Plan;
 use crate::plan::maelstrom::{INIT_MAX, Maelstrom};
 use crate::sync::locked;
-use crate::world::cluster::{Cluster, ClusterError, preflight, was_interrupted};
+use crate::world::cluster::{Cluster, ClusterError, preflight};
 use crate::world::network::Links;
 use crate::world::processes::{NodeKind, Processes, StartError};
 use crate::world::statuses::StatusSource;
@@ -65,9 +65,6 @@ pub(super) fn start(plan: Maelstrom, run: &Plan, folder: &Path) -> Result<Proces
             locked(&world.statuses).extend(cluster.members().iter().map(ready));
             world.control(cluster, exit_events, Arc::new(StatusSource::Unavailable));
         }
-        Err(ClusterError::Ended { ended, .. }) if was_interrupted(&ended) => {
-            return Err(StartError::Interrupted);
-        }
         Err(error) => {
             // Earlier events would only repeat the reason.
             while world.poll(Nanos(0)).is_some() {}
@@ -78,7 +75,7 @@ pub(super) fn start(plan: Maelstrom, run: &Plan, folder: &Path) -> Result<Proces
 }
 
 /// Returns the event for the history if a node failed to start; other errors are passed on.
-fn not_started(error: ClusterError) -> Result<WorldEvent, ClusterError> {
+fn not_started(error: ClusterError) -> Result<WorldEvent, StartError> {
     let (node, why) = match &error {
         ClusterError::Ended { node, ended } => {
             (*node, format!("it exited before it answered `init`: {ended}"))
@@ -86,7 +83,8 @@ fn not_started(error: ClusterError) -> Result<WorldEvent, ClusterError> {
         ClusterError::Command { node, key, why } => {
             (*node, format!("it did not answer `{key}` with `{key}_ok`: {why}"))
         }
-        ClusterError::Harness(_) => return Err(error),
+        ClusterError::Interrupted => return Err(StartError::Interrupted),
+        ClusterError::Harness(_) => return Err(error.into()),
     };
     let value = protocol::value(&node.to_string(), &why, None);
     Ok(WorldEvent::Noted { f: protocol::NOT_STARTED, value })

@@ -12,7 +12,7 @@ use crate::sync::locked;
 use crate::terminal::interrupt;
 use crate::usage::with_sources;
 use crate::world::client_threads::{Caller, ClientThreads};
-use crate::world::cluster::{Cluster, ClusterError, Setup, UnexpectedExit, preflight};
+use crate::world::cluster::{Cluster, ClusterError, NodeExit, Setup, preflight};
 use crate::world::external::deployment::Deployment;
 use crate::world::injector::{Command, Injector, Network};
 use crate::world::maelstrom::simulated_network::SimulatedNetwork;
@@ -155,7 +155,7 @@ impl Processes {
     pub(super) fn control(
         &mut self,
         cluster: Cluster,
-        exits: UnboundedReceiver<UnexpectedExit>,
+        exits: UnboundedReceiver<NodeExit>,
         status_source: Arc<StatusSource>,
     ) {
         let remote = self.remote_faults.take().map(|faults| Network::Remote(Box::new(faults)));

@@ -6,7 +6,7 @@
 use crate::errln;
 use crate::plan::Plan;
 use crate::terminal::interrupt::{AtExit, at_exit};
-use crate::world::cluster::{Cluster, ClusterError, Launch, UnexpectedExit, preflight};
+use crate::world::cluster::{Cluster, ClusterError, Launch, NodeExit, preflight};
 use crate::world::external::client::{CommandClient, CommandError, with_log};
 use crate::world::external::deployment::Deployment;
 use crate::world::external::run_keys::RunKeys;
@@ -127,7 +127,7 @@ pub(super) fn start(
         // without a client must serve too, or the final phase would blame their recovery.
         let clients = tokio::select! {
             clients = factory.start_all(&launch, count.max(launch.members().len())) => clients?,
-            Some(UnexpectedExit { node, reason }) = exit_events.recv() => {
+            Some(NodeExit { node, reason, .. }) = exit_events.recv() => {
                 return Err(ClusterError::Ended { node, ended: launch.with_hint(reason) }.into());
             }
         };

@@ -1,16 +1,17 @@
 //! A process of a node, from start to exit.
 
 use super::tree;
-use super::{ClusterError, UnexpectedExit, logs, node_folder};
+use super::{ClusterError, NodeExit, logs, node_folder};
 use anyhow::Context;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt};
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use quorate_targets::node::NodeId;
 use std::io;
+use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use tokio::process::{self, ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
@@ -48,7 +49,7 @@ pub struct Child {
     node: NodeId,
     process: Process,
     /// Exit status and last log lines, once it has ended.
-    ended: watch::Receiver<Option<String>>,
+    ended: watch::Receiver<Option<NodeExit>>,
     /// The task that reports its exit, unless that is expected.
     reporter: JoinSet<()>,
 }
@@ -71,12 +72,7 @@ impl Child {
         let mut process = spawn(command).context(failed.clone())?;
         let pid = Pid::from_raw(process.id().context(failed)?.cast_signed());
         let pipes = (process.stdin.take(), process.stdout.take(), process.stderr.take());
-        let (ended, task) = announce_end(node, run, async move {
-            match process.wait().await {
-                Ok(status) => status.to_string(),
-                Err(error) => format!("cannot wait for the process: {error}"),
-            }
-        });
+        let (ended, task) = announce_end(node, run, async move { process.wait().await });
         tokio::spawn(task);
         let process = Process::Local(pid, scope);
         Ok((Child { node, process, ended, reporter: JoinSet::new() }, pipes))
@@ -86,25 +82,23 @@ impl Child {
     pub fn remote(
         node: NodeId,
         run: &Path,
-        status: impl Future<Output = String> + Send + 'static,
+        status: impl Future<Output = ExitStatus> + Send + 'static,
         send: SendSignal,
     ) -> Child {
-        let (ended, task) = announce_end(node, run, status);
+        let (ended, task) = announce_end(node, run, status.map(Ok));
         let process = Process::Remote { send, _waiting: [task].into_iter().collect() };
         Child { node, process, ended, reporter: JoinSet::new() }
     }
 
     /// Reports its exit, even if that has already happened.
-    pub(super) fn report_exit(&mut self, exits: UnboundedSender<UnexpectedExit>) {
-        let (node, end) = (self.node, self.end());
-        if let Some(reason) = self.ended.borrow().clone() {
-            let _ = exits.send(UnexpectedExit { node, reason });
-            return;
+    pub(super) fn report_exit(&mut self, exits: UnboundedSender<NodeExit>) {
+        let (ended, end) = (self.ended.clone(), self.end());
+        // If the cluster is gone, nobody receives this, and nobody needs to.
+        let report = move || drop(ended.borrow().clone().map(|exit| exits.send(exit)));
+        if self.has_ended() {
+            return report();
         }
-        self.reporter.spawn(async move {
-            // If the cluster is gone, nobody receives this, and nobody needs to.
-            let _ = exits.send(UnexpectedExit { node, reason: end.await });
-        });
+        self.reporter.spawn(end.map(move |_| report()));
     }
 
     /// Waits until it exits. Returns its exit status and last log lines.
@@ -113,13 +107,16 @@ impl Child {
         async move {
             // The sender is only dropped after it has sent.
             let how = ended.wait_for(Option::is_some).await;
-            how.map_or_else(|_| String::new(), |how| how.clone().unwrap_or_default())
+            how.ok().and_then(|how| Some(how.as_ref()?.reason.clone())).unwrap_or_default()
         }
     }
 
     /// Returns the result of a start in which it `ended` before it was ready. After a restart, this
     /// is a crash like any later one, which the cluster reports.
     pub fn ended_early(self, incarnation: u32, ended: String) -> Result<Child, ClusterError> {
+        if incarnation == 1 && self.ended.borrow().as_ref().is_some_and(|it| it.is_interrupt) {
+            return Err(ClusterError::Interrupted);
+        }
         if incarnation > 1 { Ok(self) } else { Err(ClusterError::Ended { node: self.node, ended }) }
     }
 
@@ -155,16 +152,25 @@ impl Child {
 }
 
 /// Returns a task that waits for the exit status of a node, and the receiver of its description.
-fn announce_end<F: Future<Output = String>>(
+fn announce_end<F: Future<Output = io::Result<ExitStatus>>>(
     node: NodeId,
     run: &Path,
     status: F,
-) -> (watch::Receiver<Option<String>>, impl Future<Output = ()> + use<F>) {
+) -> (watch::Receiver<Option<NodeExit>>, impl Future<Output = ()> + use<F>) {
     let ((sender, ended), folder) = (watch::channel(None), node_folder(run, node));
     (ended, async move {
-        let status = status.await;
-        sender.send_replace(Some(format!("{status}\n{}", logs::log_excerpt(&folder))));
+        let (status, is_interrupt) = match status.await {
+            Ok(status) => (status.to_string(), is_interrupt(status)),
+            Err(error) => (format!("cannot wait for the process: {error}"), false),
+        };
+        let reason = format!("{status}\n{}", logs::log_excerpt(&folder));
+        sender.send_replace(Some(NodeExit { node, reason, is_interrupt }));
     })
+}
+
+/// No crash looks like this: bundled nodes raise none of these, and supervisors exit with a code.
+fn is_interrupt(status: ExitStatus) -> bool {
+    matches!(status.signal(), Some(nix::libc::SIGHUP | nix::libc::SIGINT | nix::libc::SIGTERM))
 }
 
 impl Drop for Child {
@@ -178,5 +184,16 @@ impl Drop for Child {
                 SignalScope::Tree => kill(*pid, Signal::SIGTERM),
             };
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_signals_that_end_a_run_are_interrupts() {
+        let interrupts = (0..32).filter(|raw| is_interrupt(ExitStatus::from_raw(*raw)));
+        assert_eq!(interrupts.collect::<Vec<_>>(), [1, 2, 15]);
     }
 }

@@ -355,7 +355,7 @@ impl Fleet {
         let failure = self.failure.clone();
         let ended = async move {
             let error = match ended.await {
-                Ok(status) => return status.to_string(),
+                Ok(status) => return status,
                 Err(error) => error,
             };
             failure.send_replace(Some(format!("the state of {node} is unknown: {error:#}")));
