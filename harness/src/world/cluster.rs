@@ -318,8 +318,7 @@ impl Cluster {
         for member in self.nodes.values() {
             if member.child.wait_end(terminate_until).await.is_err() {
                 member.child.signal(Signal::SIGKILL).await?;
-                let kill_until = Instant::now() + KILL_MAX;
-                member.child.wait_end(kill_until).await?;
+                member.child.wait_end(Instant::now() + KILL_MAX).await?;
             }
         }
         Ok(())

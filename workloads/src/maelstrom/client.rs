@@ -1,6 +1,6 @@
 //! The state that a Maelstrom client keeps between operations: its position in each log.
 
-use super::rpc::{Rpc, RpcError};
+use super::rpc::{Form, Rpc, RpcError};
 use crate::completion::{failed, ok};
 use crate::generator::Invocation;
 use crate::workload::Completion;
@@ -33,22 +33,24 @@ impl Client {
 
     /// Begins an operation.
     pub fn begin(&mut self, invocation: &Invocation) -> ClientStep {
-        let value = &invocation.value;
-        match invocation.f.as_str() {
-            "crash" => {
+        let value = invocation.value.clone();
+        ClientStep::Send(match (invocation.f.as_str(), invocation.value.as_map()) {
+            ("crash", _) => {
                 self.offsets.clear();
-                ClientStep::Done(failed(invocation, EventType::Info, "crashed", "as requested"))
+                let crashed = failed(invocation, EventType::Info, "crashed", "as requested");
+                return ClientStep::Done(crashed);
             }
-            "assign" => match value.as_map() {
-                Some(offsets) => {
-                    self.offsets = offsets.iter().cloned().collect();
-                    ClientStep::Done(ok(value.clone()))
-                }
-                None => ClientStep::Send(Rpc::committed(value.clone())),
-            },
-            "poll" => ClientStep::Send(Rpc::poll(self.offsets.clone().into_iter().collect())),
-            _ => ClientStep::Send(Rpc::of(&self.workload, invocation)),
-        }
+            ("assign", Some(offsets)) => {
+                self.offsets = offsets.iter().cloned().collect();
+                return ClientStep::Done(ok(value));
+            }
+            ("assign", _) => Rpc::new("list_committed_offsets", "keys", value, Form::Offsets),
+            ("poll", _) => {
+                let offsets = Value::Map(self.offsets.clone().into_iter().collect());
+                Rpc::new("poll", "offsets", offsets, Form::Messages)
+            }
+            _ => Rpc::of(&self.workload, invocation),
+        })
     }
 
     /// Completes an operation with the reply to its request. May also return a request that
@@ -92,7 +94,8 @@ impl Client {
                 commits.push((key.clone(), Value::Int(last)));
             }
         }
-        (!commits.is_empty()).then(|| Rpc::commit(Value::Map(commits.into())))
+        (!commits.is_empty())
+            .then(|| Rpc::new("commit_offsets", "offsets", Value::Map(commits.into()), Form::Done))
     }
 }
 

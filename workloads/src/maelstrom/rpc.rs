@@ -40,7 +40,7 @@ pub enum RpcError {
 
 /// The required content of a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+pub(super) enum Form {
     /// Nothing: the result of the operation is its argument.
     Done,
     /// A field with any value.
@@ -99,20 +99,9 @@ impl Rpc {
         Rpc { kind, fields, form }
     }
 
-    /// Returns the request for messages from these offsets on.
-    pub(super) fn poll(offsets: Box<[(Value, Value)]>) -> Rpc {
-        Rpc { kind: "poll", fields: vec![("offsets", Value::Map(offsets))], form: Form::Messages }
-    }
-
-    /// Returns the request for the committed offsets of logs.
-    pub(super) fn committed(keys: Value) -> Rpc {
-        let fields = vec![("keys", keys)];
-        Rpc { kind: "list_committed_offsets", fields, form: Form::Offsets }
-    }
-
-    /// Returns the request that commits offsets.
-    pub(super) fn commit(offsets: Value) -> Rpc {
-        Rpc { kind: "commit_offsets", fields: vec![("offsets", offsets)], form: Form::Done }
+    /// Returns a request with one field.
+    pub(super) fn new(kind: &'static str, field: &'static str, value: Value, form: Form) -> Rpc {
+        Rpc { kind, fields: vec![(field, value)], form }
     }
 
     /// Returns the body of the request, with this message number.
@@ -144,13 +133,8 @@ impl Rpc {
         } else {
             Err(format!("a reply of type `{}_ok`", self.kind))
         };
-        match result {
-            Ok(value) => ok(value),
-            Err(wanted) => {
-                let why = format!("expected {wanted}, but got {reply}");
-                failed(invocation, uncertain, MALFORMED_REPLY, why)
-            }
-        }
+        let result = result.map_err(|wanted| format!("expected {wanted}, but got {reply}"));
+        result.map_or_else(|why| failed(invocation, uncertain, MALFORMED_REPLY, why), ok)
     }
 
     fn is_read_only(&self) -> bool {
@@ -164,6 +148,10 @@ impl Rpc {
     /// Returns the result in a reply of the right type, or a description of what is missing.
     fn result(&self, invocation: &Invocation, reply: &Value) -> Result<Value, String> {
         let field = |name: &str| reply.get(name).ok_or_else(|| format!("a field `{name}`"));
+        let integer = |name: &str| match field(name)? {
+            number if number.as_int().is_some() => Ok(number.clone()),
+            _ => Err(format!("a whole number in `{name}`")),
+        };
         match self.form {
             Form::Done => Ok(invocation.value.clone()),
             Form::Any(name) => field(name).cloned(),
@@ -176,19 +164,14 @@ impl Rpc {
                 }
                 _ => Err(format!("a list in `{name}`")),
             },
-            Form::Number(name) => match field(name)? {
-                number if number.as_int().is_some() => Ok(number.clone()),
-                _ => Err(format!("a whole number in `{name}`")),
-            },
+            Form::Number(name) => integer(name),
             Form::Transaction => match field("txn")? {
                 done if are_same(&invocation.value, done) => Ok(with_nothing(done)),
                 _ => Err("the requested operations in `txn`, in the same order".into()),
             },
             Form::Offset => {
-                let offset = field("offset")?.clone();
-                let _ = offset.as_int().ok_or("a whole number in `offset`")?;
                 let [key, message] = [0, 1].map(|at| self.fields[at].1.clone());
-                let placed = Value::list([offset, message]);
+                let placed = Value::list([integer("offset")?, message]);
                 Ok(Value::list([Value::list([Value::str("send"), key, placed])]))
             }
             Form::Messages => {

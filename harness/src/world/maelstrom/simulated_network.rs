@@ -199,8 +199,7 @@ impl SimulatedNetwork {
         let (mut state, now) = (self.lock(), self.now());
         let Some(inbox) = state.inboxes.get_mut(&node) else { return };
         inbox.stage = inbox.stage.max(stage);
-        let held_back = std::mem::take(&mut inbox.held_back);
-        for (from, number, line) in held_back {
+        for (from, number, line) in std::mem::take(&mut inbox.held_back) {
             state.deliver(from, node, number, line, now);
         }
     }
@@ -265,9 +264,7 @@ impl SimulatedNetwork {
             return Ok(Value::Map(answer?.as_map().unwrap_or_default().iter().map(mask).collect()));
         }
         let mut state = self.lock();
-        if let Some(request) = state.requests.get_mut(&client) {
-            request.reply = None;
-        }
+        state.requests.entry(client).and_modify(|request| request.reply = None);
         if state.inboxes.get_mut(&node).is_some_and(|inbox| inbox.withdraw(number)) {
             return Err(RpcError::Refused(format!("{node} has not answered `init` yet")));
         }
@@ -397,10 +394,8 @@ impl State {
     /// Delivers a message to a node, or keeps it until the node has been initialized. If there is
     /// no inbox, a client learns that the node is down.
     fn deliver(&mut self, from: Endpoint, node: NodeId, number: u64, line: Bytes, now: Nanos) {
-        let in_reply_to = || {
-            let message = std::str::from_utf8(&line).ok().and_then(Value::from_json);
-            message.and_then(|message| message.get("body")?.get("in_reply_to").cloned())
-        };
+        let message = || Value::from_json(std::str::from_utf8(&line).ok()?);
+        let in_reply_to = || message()?.get("body")?.get("in_reply_to").cloned();
         if let Some(inbox) = self.inboxes.get_mut(&node)
             && from != Endpoint::Client(inbox.init_client)
             && match inbox.stage {
