@@ -224,6 +224,22 @@ kill -STOP $quorate; sleep 6; kill -CONT $quorate
     assert!(ran.expect(2).stderr.contains("suspended"), "{}", ran.stderr);
 }
 
+/// Runs an example node in which a text is replaced.
+fn run_changed(workload: &str, [old, new]: [&str; 2], options: &str) -> Ran {
+    let bench = Bench::new();
+    fs::copy(nodes().join("node.py"), bench.folder.path().join("node.py")).unwrap();
+    let file = format!("{}.py", workload.replace('-', "_"));
+    let text = fs::read_to_string(nodes().join(&file)).unwrap().replace(old, new);
+    let options = format!("--node-count 1 --recovery 1 {options}");
+    run(&bench, workload, &script(&bench, &file, &text), &options)
+}
+
+#[test]
+fn the_answer_to_a_commit_is_checked() {
+    let ran = run_changed("kafka", ["commit_offsets_ok", "commit_ok"], "");
+    assert!(ran.expect(1).stdout.contains("`commit_offsets_ok`"), "{}", ran.stdout);
+}
+
 #[test]
 fn a_program_that_cannot_be_executed_is_explained() {
     let bench = Bench::new();

@@ -4,9 +4,12 @@ use super::simulated_network::SimulatedNetwork;
 use crate::plan::maelstrom::Maelstrom;
 use crate::world::client_threads::Caller;
 use crate::world::{Answer, Operation};
+use quorate_checkers::history::EventType;
+use quorate_checkers::protocol::MALFORMED_REPLY;
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
 use quorate_workloads::maelstrom::{self, ClientStep, Rpc, RpcError};
+use quorate_workloads::workload::Completion;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,7 +60,12 @@ impl Caller for Client {
         let (completion, confirm) = self.protocol.1.end(&invocation, &rpc, reply);
         if let Some(rpc) = confirm {
             // If this request is lost, the next client reads some messages again.
-            let _ = self.ask(node, process, &rpc).await;
+            let commit = rpc.completion(&invocation, self.ask(node, process, &rpc).await);
+            let label = commit.error.as_ref().and_then(|error| error.as_pair()?.0.as_str());
+            if matches!(label, Some(MALFORMED_REPLY | "not-supported")) {
+                // Not `fail`, because the position has moved.
+                return Answer::Completion(Completion { kind: EventType::Info, ..commit });
+            }
         }
         Answer::Completion(completion)
     }
