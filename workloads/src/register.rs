@@ -71,8 +71,8 @@ struct Roles {
     weights: [u32; 3],
 }
 
-/// Creates the workload for these nodes.
-pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+/// Creates the workload for these nodes. If it `guesses`, a cas may expect 0 in an unwritten key.
+pub(crate) fn new(options: &Options, seed: Seed, nodes: &[NodeId], guesses: bool) -> Constructed {
     let bounds = KeyBounds {
         keys_at_once: options.number(&KEYS, 1, 10_000)? as usize,
         operations_per_key: options.number(&OPS_PER_KEY, 0, u64::MAX)?,
@@ -87,17 +87,17 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
         return Err(OptionError("the weights `read`, `write` and `cas` are all 0".into()));
     }
     let roles = Roles { readers, weights };
-    Ok(of_phases(nodes, move || load(bounds, roles, seed.fork("main")), FinalPhase::reads))
+    Ok(of_phases(nodes, move || load(bounds, roles, guesses, seed.fork("main")), FinalPhase::reads))
 }
 
 /// Returns the generator of the main phase.
-fn load(bounds: KeyBounds, roles: Roles, seed: Seed) -> Box<dyn Generator> {
+fn load(bounds: KeyBounds, roles: Roles, guesses: bool, seed: Seed) -> Box<dyn Generator> {
     let (mut keys, written) = (0_u64, Arc::default());
     let fresh_key = move || {
         let name = format!("k{keys}");
         keys += 1;
         let (rng, written) = (seed.stream(&name), Arc::clone(&written));
-        let (turn, recent) = (RoundRobin::default(), VecDeque::new());
+        let (turn, recent) = (RoundRobin::default(), guesses.then_some(0).into_iter().collect());
         let names = ["read", "write", "cas"].map(Name::from);
         (Value::str(name), KeyLoad { roles, rng, turn, names, written, recent })
     };

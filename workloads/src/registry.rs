@@ -50,7 +50,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "reads, writes and compare-and-set on several registers",
         options: register::OPTIONS,
         checks: &[Check::Linearizable(ModelKind::Register), STATS],
-        construct: register::workload,
+        construct: |options, seed, nodes| register::new(options, seed, nodes, false),
     },
     Entry {
         name: "append",
@@ -256,7 +256,7 @@ pub const WORKLOADS: &[Entry] = &[
         options: register::OPTIONS,
         checks: &[Check::Linearizable(ModelKind::Register), STATS],
         construct: |options, seed, nodes| {
-            register::workload(options, seed, nodes).map(without_final_phase)
+            register::new(options, seed, nodes, true).map(without_final_phase)
         },
         ..ECHO
     },

@@ -241,6 +241,12 @@ fn the_answer_to_a_commit_is_checked() {
 }
 
 #[test]
+fn a_cas_must_not_create_its_key() {
+    let change = [", body,", ", dict(body, create_if_not_exists=True),"];
+    run_changed("lin-kv", change, "--concurrency 40").expect(1);
+}
+
+#[test]
 fn a_program_that_cannot_be_executed_is_explained() {
     let bench = Bench::new();
     let program = bench.folder.path().join("node.py");
