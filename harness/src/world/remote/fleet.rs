@@ -202,10 +202,7 @@ impl Fleet {
         let mut failure = self.failure.subscribe();
         async move {
             let why = failure.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
-            match why {
-                Some(why) => why,
-                None => std::future::pending().await,
-            }
+            if let Some(why) = why { why } else { std::future::pending().await }
         }
     }
 
@@ -305,8 +302,11 @@ impl Fleet {
                     // The run is over, but the node is the user's.
                     (Signal::SIGTERM, _) => release.notify_one(),
                     (Signal::SIGKILL, Some(container)) => {
-                        fleet.detach(node).await;
+                        // The agent may end now, but serves clients until then: an idle node would
+                        // have time to save the writes that it acknowledged too early.
+                        fleet.nodes[&node].agent.send_modify(|_| {});
                         engine(&container.kill).await?;
+                        fleet.detach(node).await;
                     }
                     (Signal::SIGSTOP, Some(container)) => drop(engine(&container.pause).await?),
                     (Signal::SIGCONT, Some(container)) => drop(engine(&container.resume).await?),
