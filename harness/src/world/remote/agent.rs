@@ -25,7 +25,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::Permissions;
 use std::io::{self, Write};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, chown};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
@@ -237,7 +237,10 @@ impl Agent {
 
     /// Carries a connection of a client until the harness ends it.
     async fn connect(&self, call: u64, port: u16, mut input: Input) -> Result<()> {
-        let mut socket = TcpStream::connect((self.facts.addresses[0], port)).await?;
+        // The node may listen in only one network, and a restart can change their order.
+        let all: Vec<SocketAddr> =
+            self.facts.addresses.iter().map(|ip| (*ip, port).into()).collect();
+        let mut socket = TcpStream::connect(all.as_slice()).await?;
         socket.set_nodelay(true)?;
         let send = |bytes| self.print(&(call, Reply::Output(bytes)));
         send(Bytes::default());
