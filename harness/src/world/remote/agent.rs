@@ -11,7 +11,7 @@ mod links;
 
 use super::protocol::{self, Bytes, CLEANUP_FAILED, Facts, HEARTBEAT, Reply, Request, pump};
 use crate::terminal::interrupt;
-use crate::world::cluster::tree;
+use crate::world::cluster::{check_space, tree};
 use crate::world::external::power::{self, Disk};
 use crate::world::external::shell::{Shell, nobody};
 use crate::world::external::supervise::Supervised;
@@ -196,7 +196,10 @@ impl Agent {
                 self.at_exit.replace(Some((script, Shell { unprivileged })));
             }
             Request::Connect { port } => self.connect(call, port, input).await?,
-            Request::Links(faults) => return self.links.set(&faults).await,
+            Request::Links(faults) => {
+                check_space(Path::new(".")).ok().context("its disk is full")?;
+                return self.links.set(&faults).await;
+            }
             Request::Probe { round, node, peers } => {
                 let report = |node| self.print(&(call, Reply::Heard(node)));
                 self.links.probe(round, node, &peers, report).await?;

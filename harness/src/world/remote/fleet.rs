@@ -208,7 +208,7 @@ impl Fleet {
 
     /// Checks that the tunnels still lead to the nodes, when all faults have ended.
     pub fn check_reach(&self, has_crashed: impl Fn(NodeId) -> bool) -> Result<()> {
-        // This changes nothing now, but fails if an agent has fallen silent.
+        // This changes nothing now, but fails if an agent has fallen silent or its disk is full.
         let agents = self.agents();
         wait(try_join_all(agents.values().map(|agent| agent.ask(Request::Links(Vec::new())))))?;
         for (node, own) in &self.nodes {
