@@ -12,7 +12,6 @@ use super::shell::Shell;
 use super::supervise::Supervised;
 use super::template::{Place, Scope};
 use crate::plan::Plan;
-use crate::plan::nemesis::FaultKind;
 use crate::plan::remote::Site;
 use crate::sync::locked;
 use crate::terminal::output;
@@ -209,8 +208,7 @@ impl Deployment {
     ) -> Result<Deployment> {
         let (members, epoch) = (plan.members(), std::time::Instant::now());
         let ports = addresses::ports(&file, &options, &members);
-        let has_disks = plan.faults().contains(&FaultKind::Power);
-        let fleet = Fleet::open(site, &members, &ports, has_disks, folder)?;
+        let fleet = Arc::new(Fleet::open(site, plan, &ports, folder)?);
         let inner = Inner::new(file, options, &members, folder, NodeNetwork::Remote(fleet), epoch)?;
         if let Some(fleet) = inner.hosts() {
             for node in members {

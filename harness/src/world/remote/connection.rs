@@ -17,8 +17,6 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// An agent that is silent for this long is lost.
-const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// How long an agent may take to start. This includes the upload of its binary.
 const START_MAX: Duration = Duration::from_mins(5);
 /// How long an agent may take to carry out a fault, or to clean up.
@@ -42,10 +40,10 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Starts an agent. The errors of its command go to `log`.
-    pub(super) async fn open(access: &Access, log: &Path) -> Result<Connection> {
+    /// Starts an agent. The errors of its command go to `log`. It is lost after this `silence`.
+    pub(super) async fn open(access: Access, log: PathBuf, silence: Duration) -> Result<Self> {
         let mut command = Command::from(commands::shell(&access.agent));
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(logs::append(log)?);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(logs::append(&log)?);
         let mut process = command.kill_on_drop(true).spawn().context("cannot start a shell")?;
         let (mut stdin, stdout) =
             process.stdin.take().zip(process.stdout.take()).context("pipe")?;
@@ -56,14 +54,14 @@ impl Connection {
             drop(stdin);
             // Its last words may still be on their way.
             let _ = timeout(HEARTBEAT, process.wait()).await;
-            bail!("cannot start the agent on {}; {}", access.name, describe(log));
+            bail!("cannot start the agent on {}; {}", access.name, describe(&log));
         };
         let (input, queue) = unbounded_channel();
         tokio::spawn(write(stdin, queue));
         let calls: Calls = Arc::new(Mutex::new(Some(BTreeMap::new())));
         let ((ended, has_ended), waiting) = (watch::channel(false), Arc::clone(&calls));
         tokio::spawn(async move {
-            while let Ok(Ok(Some(line))) = timeout(SILENCE_MAX, lines.next_line()).await {
+            while let Ok(Ok(Some(line))) = timeout(silence, lines.next_line()).await {
                 let Ok((call, reply)) = serde_json::from_str::<(u64, Reply)>(&line) else {
                     continue;
                 };
@@ -75,7 +73,7 @@ impl Connection {
             let _ = timeout(HEARTBEAT, process.wait()).await;
             ended.send_replace(true);
         });
-        let (name, log) = (access.name.clone(), log.to_owned());
+        let name = access.name;
         Ok(Connection { name, facts, input, calls, next_call: 1.into(), has_ended, log })
     }
 

@@ -5,7 +5,9 @@ use super::commands::{self, Access, AtEnd, Container, ENGINE_FAILED};
 use super::connection::{Call, Connection};
 use super::protocol::{Reply, Request};
 use super::{compose, files, kubernetes, ssh, tunnel};
+use crate::plan::Plan;
 use crate::plan::command::quote;
+use crate::plan::nemesis::FaultKind;
 use crate::plan::remote::Site;
 use crate::secret;
 use crate::terminal::interrupt;
@@ -32,6 +34,8 @@ use tokio::task::JoinSet;
 
 /// How long an engine may take to start, kill or pause a container.
 const ENGINE_MAX: Duration = Duration::from_mins(3);
+/// An agent that is silent for this long is lost.
+const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// How long an agent may take to connect to its node.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
@@ -41,6 +45,8 @@ pub struct Fleet {
     nodes: BTreeMap<NodeId, Node>,
     /// The run folder.
     folder: PathBuf,
+    /// How long an agent may be silent. After the recovery time, its node would be blamed.
+    silence: Duration,
     /// Why the harness has lost control of a node, if it has.
     failure: watch::Sender<Option<String>>,
     _tunnels: JoinSet<()>,
@@ -74,15 +80,10 @@ fn wait<T: Send>(task: impl Future<Output = Result<T>> + Send) -> Result<T> {
 }
 
 impl Fleet {
-    /// Starts an agent beside each node, and tunnels to these `ports` of each. With `has_disks`,
-    /// the disks of the nodes can lose power.
-    pub fn open(
-        site: &Site,
-        members: &[NodeId],
-        ports: &BTreeSet<u16>,
-        has_disks: bool,
-        folder: &Path,
-    ) -> Result<Arc<Fleet>> {
+    /// Starts an agent beside each node, and tunnels to these `ports` of each.
+    pub fn open(site: &Site, plan: &Plan, ports: &BTreeSet<u16>, folder: &Path) -> Result<Fleet> {
+        let (members, has_disks) = (plan.members(), plan.faults().contains(&FaultKind::Power));
+        let silence = plan.limits.recovery.clamp(CONNECT_MAX, SILENCE_MAX);
         let (accesses, at_end): (Result<Vec<Access>>, _) = match site {
             Site::Ssh { hosts } => {
                 (hosts.iter().map(|it| ssh::access(it, has_disks)).collect(), None)
@@ -109,7 +110,7 @@ impl Fleet {
             nodes.insert(*node, Node { access, agent, place: watch::Sender::default(), tunnels });
         }
         let (folder, failure) = (folder.to_owned(), watch::Sender::default());
-        let fleet = Arc::new(Fleet { nodes, folder, failure, _tunnels: tasks, _at_end: at_end });
+        let fleet = Fleet { nodes, folder, silence, failure, _tunnels: tasks, _at_end: at_end };
         wait(async {
             tokio::select! {
                 all = try_join_all(members.iter().map(|node| fleet.attach(*node))) => all,
@@ -124,8 +125,7 @@ impl Fleet {
     async fn attach(&self, node: NodeId) -> Result<()> {
         let own = &self.nodes[&node];
         let (access, log) = (own.access.clone(), node_folder(&self.folder, node).join("agent.log"));
-        let opened = runtime()?.spawn(async move { Connection::open(&access, &log).await });
-        let agent = Arc::new(opened.await??);
+        let agent = Arc::new(runtime()?.spawn(Connection::open(access, log, self.silence)).await??);
         own.place.send_replace((agent.facts.addresses[0].to_string(), agent.facts.data.clone()));
         own.agent.send_replace(Some(Arc::clone(&agent)));
         let (mut current, failure) = (own.agent.subscribe(), self.failure.clone());
