@@ -147,6 +147,10 @@ pub(super) fn start(
             Client::BuiltIn(client) => world.threads.add([*client]),
         }
     }
+    if cluster.is_none() && members.len() == 1 {
+        // Its status is of no use, and would take a connection that a pooler then denies a client.
+        return Ok(world);
+    }
     let client = builtin::Client::of(deployment, &members, keys.as_ref());
     let leader_command = deployment.file().commands(1).leader;
     let source = Arc::new(match client.map_err(StartError::FirstOperation)? {
@@ -297,10 +301,8 @@ async fn run_first_operation(
             Ok(answer) => match failure_of(&answer) {
                 None => {
                     let limit = if is_first { SECOND_ANSWER_MAX } else { Duration::ZERO };
-                    match client.answers_twice(node, limit).await {
-                        Some(twice) => (twice.to_string(), true),
-                        None => return Ok(()),
-                    }
+                    let Some(it) = client.answers_twice(node, limit).await else { return Ok(()) };
+                    (it.to_string(), true)
                 }
                 Some(how) => (format!("an operation on an unused key ended with {how}"), false),
             },

@@ -64,6 +64,17 @@ fn the_example_store_is_valid_and_its_stale_mode_is_not() {
     expect_nothing_left(&bench);
 }
 
+/// A pooler may have only as many connections as there are clients.
+#[test]
+fn a_single_running_server_is_not_asked_for_its_status() {
+    let bench = Bench::new();
+    let file = format!("leader = 'true'\nclient = '''{PARROT}'''");
+    std::fs::write(bench.folder.path().join("one.toml"), file).unwrap();
+    run(&bench, "one.toml", &["-t", "300ms", "-c", "1"]);
+    assert!(bench.history().iter().any(|event| event["f"] == "main-phase"));
+    assert!(!bench.latest().join("nodes/n1/leader.log").exists());
+}
+
 #[test]
 fn a_series_that_is_interrupted_between_runs_is_not_valid() {
     let bench = with_example();

@@ -178,10 +178,8 @@ impl Deployment {
             (members.iter().map(|node| switch.ip(*node)).collect(), NodeNetwork::Switch(switch))
         } else {
             let block = Block::take().context("no free block of addresses in 127.0.0.0/8")?;
-            (
-                members.iter().map(|node| block.ip(node.0)).collect(),
-                NodeNetwork::Loopback { _block: block },
-            )
+            let ips = members.iter().map(|node| block.ip(node.0)).collect();
+            (ips, NodeNetwork::Loopback { _block: block })
         };
         let mut inner = Inner::new(file, options, members, folder, network, epoch)?;
         for (node, ip) in members.iter().zip(ips) {
