@@ -14,7 +14,7 @@
 
 use super::{Findings, is_granted, results};
 use crate::final_phase::of_key;
-use crate::history::{EventType::Fail, History, KeyGroup, OpIndex, OpView};
+use crate::history::{EventType::Fail, History, KeyGroup, OpIndex, OpView, Partition};
 use crate::linearizable::describe::describe;
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -97,23 +97,34 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
         }
         findings.detail(&format!("total{}", of_key(group.key)), &Value::integer(bank.total));
     }
-    if rules.total.is_none() && is_total_untested(history, &reads) {
-        let why = "no successful transfer began between two reads; pass --workload-opt total=N";
-        findings.undecided(|| why.to_owned());
+    if history.names().contains("transfer") {
+        let has_total = rules.total.is_some() || !history.initial().is_null();
+        need_tests(&banks, &reads, has_total, &mut findings);
     }
     findings.report(reads.len(), "no read returned any balances")
 }
 
-/// Checks whether only the `reads` at these positions define the total, and all transfers failed
-/// or began before or after them. They would then agree even if the transfers lost money.
-fn is_total_untested(history: &History, reads: &BTreeSet<usize>) -> bool {
-    let (Some(first), Some(last)) = (reads.first(), reads.last()) else { return false };
-    let all =
-        |f: &'static str| history.ops().filter(move |op| op.verb() == f && op.outcome != Fail);
-    history.initial().is_null()
-        && all("open").next().is_none()
-        && history.names().contains("transfer")
-        && !all("transfer").any(|op| (*first..*last).contains(&op.position))
+/// Notes the banks that have none of the `reads` at these positions, or whose total only they
+/// define, with no transfer between them. They would agree even if the transfers lost money.
+fn need_tests(banks: &Partition<'_>, reads: &BTreeSet<usize>, declared: bool, to: &mut Findings) {
+    let has = |bank: &KeyGroup<'_>, f: &str| bank.ops().any(|op| op.verb() == f);
+    let may_be = |op: &OpView<'_>, f: &str| op.verb() == f && op.outcome != Fail;
+    // Unless transfers have the keys of banks, each may concern any bank.
+    let keyed = banks.groups().any(|it| has(&it, "read") && has(&it, "transfer"));
+    for bank in banks.groups().filter(|it| has(it, if keyed { "transfer" } else { "read" })) {
+        let (history, of) = (bank.history(), of_key(bank.key));
+        let own = || bank.ops().map(|op| op.position).filter(|it| reads.contains(it));
+        let Some((first, last)) = own().min().zip(own().max()) else {
+            to.undecided(|| format!("no read{of} returned any balances"));
+            continue;
+        };
+        let is_test = |op: OpView<'_>| may_be(&op, "transfer") && (!keyed || op.key() == bank.key);
+        let has_total = declared || bank.ops().any(|op| may_be(&op, "open"));
+        if !has_total && !(first..last).any(|at| is_test(history.op(at))) {
+            let why = "no successful transfer began between two reads";
+            to.undecided(|| format!("{why}{of}; pass --workload-opt total=N"));
+        }
+    }
 }
 
 impl Bank {
@@ -241,7 +252,8 @@ fn check_read(
     may_be_empty: bool,
     findings: &mut Findings,
 ) -> Option<i128> {
-    let (read, end) = (|| describe(&op), op.complete.unwrap_or(op.invoke).index);
+    let end = op.complete.unwrap_or(op.invoke).index;
+    let explain = |what: String| format!("{what}. This is the result of {}.", describe(&op));
     let Some(balances) = balances_of(balances) else {
         findings.undecided(|| format!("event {end} returned {balances}, which is not a map"));
         return None;
@@ -252,26 +264,18 @@ fn check_read(
     let missing = bank.missing(&balances).map(Value::Int);
     let nil = balances.iter().find(|(_, balance)| balance.is_null()).map(|(account, _)| account);
     if let Some(account) = nil.or(missing.as_ref()) {
-        let explain =
-            || format!("Account {account} has no balance. This is the result of {}.", read());
-        findings.add("nil-balance", [op], explain);
+        findings.add("nil-balance", [op], || explain(format!("Account {account} has no balance")));
         return None;
     }
     let mut sum = 0;
     for (account, balance) in &*balances {
         if bank.accounts.is_some() && bank.account(account).is_none() {
-            let explain = || {
-                format!("A read shows account {account}, which does not exist. It is {}.", read())
-            };
-            findings.add("unexpected-key", [op], explain);
+            let why = || explain(format!("A read shows account {account}, which does not exist"));
+            findings.add("unexpected-key", [op], why);
         }
         let Some(amount) = balance.as_int() else {
-            findings.undecided(|| {
-                format!(
-                    "event {end} shows {balance} in account {account}, which is not a 64-bit \
-                     integer"
-                )
-            });
+            let what = || format!("event {end} shows {balance} in account {account}");
+            findings.undecided(|| what() + ", which is not a 64-bit integer");
             return None;
         };
         if amount < 0 && bank.negative != Some(true) {
@@ -279,20 +283,14 @@ fn check_read(
                 None => " If the bank allows this, pass `--workload-opt negative-balances=yes`.",
                 Some(_) => "",
             };
-            let explain = || {
-                let read = read();
-                format!("Account {account} fell to {amount}. This is the result of {read}.{hint}")
-            };
-            findings.add("negative-value", [op], explain);
+            let why = || explain(format!("Account {account} fell to {amount}")) + hint;
+            findings.add("negative-value", [op], why);
         }
         sum += i128::from(amount);
     }
     if sum != bank.total {
-        let explain = || {
-            let (total, read) = (bank.total, read());
-            format!("The balances add up to {sum} instead of {total}. They are from {read}.")
-        };
-        findings.add("wrong-total", [op], explain);
+        let why = || explain(format!("The balances add up to {sum} instead of {}", bank.total));
+        findings.add("wrong-total", [op], why);
     }
     Some(sum)
 }
@@ -329,9 +327,7 @@ mod tests {
     #[test]
     fn a_stale_read_may_precede_the_opening() {
         let history = bank_with_read(false, r#"{"0":null,"1":null}"#);
-        let valid = [false, true].map(|has_stale_reads| {
-            super::check(&history, super::Rules::default(), has_stale_reads).valid
-        });
+        let valid = [false, true].map(|it| super::check(&history, Rules::default(), it).valid);
         assert_eq!(valid, [Valid::False, Valid::Unknown], "no read shows a balance");
     }
 

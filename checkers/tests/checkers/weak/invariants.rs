@@ -4,7 +4,7 @@
 use super::oracles::Tally;
 use super::overlap::{Operation, Shape, history, interval, rng};
 use quorate_checkers::history::{EventType, History, OpView};
-use quorate_checkers::invariants;
+use quorate_checkers::invariants::{self, BankRules};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid};
 use rand::RngExt;
@@ -265,50 +265,104 @@ fn long_fork() {
     });
 }
 
-#[test]
-fn bank() {
+/// Returns a history of one or two banks. A read with an argument shows only that account, and in
+/// some histories, all reads show only one.
+fn random_banks(rng: &mut ChaCha8Rng) -> History {
     let map = |accounts: &[(i64, Value)]| {
         let pairs =
             accounts.iter().map(|(name, left)| (Value::str(name.to_string()), left.clone()));
         Value::Map(pairs.collect())
     };
-    let random = |rng: &mut ChaCha8Rng| {
-        let draw_op = |_: &mut ChaCha8Rng| ("read", None, Value::Null);
-        overlapping(rng, draw_op, |rng, _| {
-            let first = rng.random_range(-1..=10);
-            let second = 10 - first + i64::from(rng.random_bool(0.1));
-            match rng.random_range(0..16) {
-                0 => Value::Null,
-                1 => map(&[]),
-                2 => map(&[(0, Value::Null), (1, Value::Null)]),
-                3 => map(&[(0, int(first)), (1, Value::Null)]),
-                _ => map(&[(0, int(first)), (1, int(second))]),
-            }
-        })
+    let [reads_have_keys, transfers_have_keys, has_transfers, has_arguments, shows_one] =
+        [0.5, 0.6, 0.7, 0.2, 0.1].map(|chance| rng.random_bool(chance));
+    let draw_op = |rng: &mut ChaCha8Rng| {
+        let key = int(if rng.random_bool(0.7) { 7 } else { 8 });
+        if has_transfers && rng.random_bool(0.35) {
+            let transfer = Value::object([("from", 0_i64), ("to", 1), ("amount", 1)]);
+            return ("transfer", transfers_have_keys.then_some(key), transfer);
+        }
+        let account = if has_arguments && rng.random_bool(0.3) { int(0) } else { Value::Null };
+        ("read", reads_have_keys.then_some(key), account)
     };
-    let check =
-        |history: &History| invariants::bank(history, invariants::BankRules::default(), false);
-    agree(check, random, |history| {
-        let balances = |read: &OpView<'_>| -> Vec<Option<i64>> {
-            let map = read.output().and_then(Value::as_map).unwrap_or_default();
-            map.iter().map(|(_, amount)| amount.as_int()).collect()
+    overlapping(rng, draw_op, |rng, (f, _, argument)| {
+        let first = rng.random_range(-1..=10);
+        let second = 10 - first + i64::from(rng.random_bool(0.1));
+        match rng.random_range(0..17) {
+            _ if *f == "transfer" => argument.clone(),
+            kind if kind == 4 || shows_one || !argument.is_null() => map(&[(0, int(first))]),
+            0 => Value::Null,
+            1 => map(&[]),
+            2 => map(&[(0, Value::Null), (1, Value::Null)]),
+            3 => map(&[(0, int(first)), (1, Value::Null)]),
+            _ => map(&[(0, int(first)), (1, int(second))]),
+        }
+    })
+}
+
+fn balances(read: &OpView<'_>) -> Vec<Option<i64>> {
+    let map = read.output().and_then(Value::as_map).unwrap_or_default();
+    map.iter().map(|(_, amount)| amount.as_int()).collect()
+}
+
+fn is_whole(read: &OpView<'_>) -> bool {
+    !balances(read).is_empty() && !balances(read).contains(&None)
+}
+
+/// Returns whether the reads of one bank all show this total, once its accounts exist.
+fn show_total(reads: &[OpView<'_>], total: i64) -> bool {
+    let opened = reads.iter().filter(|read| is_whole(read)).map(|read| interval(read).1).min();
+    reads.iter().all(|read| {
+        let early = opened.is_none_or(|opened| read.invoke.index.0 < opened);
+        let nothing = balances(read).iter().all(Option::is_none);
+        let amounts = || balances(read).into_iter().flatten();
+        let right = !balances(read).contains(&None) && amounts().sum::<i64>() == total;
+        early && nothing || right && amounts().all(|amount| amount >= 0)
+    })
+}
+
+/// Returns the verdict on banks whose total may be `declared`.
+fn verdict_on_banks(history: &History, declared: Option<i64>) -> Valid {
+    let (tries, transfers): (Vec<_>, Vec<_>) =
+        history.ops().partition(|op| op.f().as_str() == "read");
+    let is_read = |key: Option<&Value>| tries.iter().any(|op| op.key() == key);
+    let names_banks = transfers.iter().any(|op| is_read(op.key()));
+    let (mut holds, mut is_tested, mut looked_at) = (true, true, 0);
+    for key in [None, Some(&int(7)), Some(&int(8))] {
+        let mut reads = done(history, "read");
+        reads.retain(|op| op.key() == key);
+        let longest = reads.iter().map(|op| balances(op).len()).max();
+        let is_partial =
+            |op: &OpView<'_>| !op.input().is_null() || longest == Some(1) && !transfers.is_empty();
+        is_tested &= !reads.iter().any(is_partial);
+        reads.retain(|op| !is_partial(op));
+        holds &= declared.map_or(0..=12, |it| it..=it).any(|total| show_total(&reads, total));
+        reads.retain(is_whole);
+        looked_at += reads.len();
+        let is_between = |op: &OpView<'_>| {
+            op.outcome != EventType::Fail
+                && reads.iter().any(|read| read.position < op.position)
+                && reads.iter().any(|read| read.position > op.position)
         };
-        let reads = done(history, "read");
-        let is_whole =
-            |read: &&OpView<'_>| !balances(read).is_empty() && !balances(read).contains(&None);
-        let sum = |read: &OpView<'_>| balances(read).into_iter().flatten().sum::<i64>();
-        let opened = reads.iter().filter(is_whole).map(|read| interval(read).1).min();
-        let holds = |total: i64| {
-            reads.iter().all(|read| {
-                let early = opened.is_none_or(|opened| read.invoke.index.0 < opened);
-                let nothing = balances(read).iter().all(Option::is_none);
-                let right = !balances(read).contains(&None) && sum(read) == total;
-                let positive = balances(read).into_iter().flatten().all(|amount| amount >= 0);
-                early && nothing || right && positive
-            })
-        };
-        verdict((0..=12).any(holds), reads.iter().filter(is_whole).count())
-    });
+        let mut own = transfers.clone();
+        own.retain(|op| if names_banks { op.key() == key } else { is_read(key) });
+        is_tested &=
+            own.is_empty() || declared.is_some() && !reads.is_empty() || own.iter().any(is_between);
+    }
+    verdict(holds, if is_tested { looked_at } else { 0 })
+}
+
+#[test]
+fn bank() {
+    let check = |history: &History| invariants::bank(history, BankRules::default(), false);
+    agree(check, random_banks, |history| verdict_on_banks(history, None));
+}
+
+#[test]
+fn bank_with_a_declared_total() {
+    let check = |history: &History| {
+        invariants::bank(history, BankRules { total: Some(10), ..BankRules::default() }, false)
+    };
+    agree(check, random_banks, |history| verdict_on_banks(history, Some(10)));
 }
 
 fn got(op: &OpView<'_>) -> bool {
