@@ -35,6 +35,8 @@ pub const CLIENT_NOT_READY: &str = "client-not-ready";
 
 /// The label of errors of operations whose response does not fit their request.
 pub const UNEXPECTED: &str = "protocol";
+/// The beginning of the error text for an answer that cannot be parsed, whatever the label is.
+const MALFORMED: &str = "the answer is malformed";
 
 /// The nemesis event of a database that may be unable to recover without a person, as its
 /// documentation says. The value describes what this person must do.
@@ -128,7 +130,7 @@ fn last_answers<'a>(
 /// Returns whether a failure may be an answer, such as that a lock is held.
 fn may_be_answer(op: &OpView<'_>) -> bool {
     (op.verb() != "read" || op.complete.and_then(EventView::error).is_some())
-        && is_sent(op)
+        && !has_error(op, CLIENT_NOT_READY)
         && (metastable::is_unclear(op) || metastable::is_answered(op))
 }
 
@@ -140,10 +142,10 @@ fn is_abort(op: &OpView<'_>) -> bool {
     op.outcome == EventType::Fail && words.iter().any(is_named)
 }
 
-/// Returns whether a client was ready for an operation.
-fn is_sent(op: &OpView<'_>) -> bool {
+/// Returns whether the label or the text of an operation's error begins with `start`.
+fn has_error(op: &OpView<'_>, start: &str) -> bool {
     let error = op.complete.and_then(|event| event.error()?.as_list()).unwrap_or_default();
-    !error.iter().filter_map(Value::as_str).any(|text| text.starts_with(CLIENT_NOT_READY))
+    error.iter().filter_map(Value::as_str).any(|text| text.starts_with(start))
 }
 
 fn is_local(op: &OpView<'_>) -> bool {
@@ -158,8 +160,8 @@ struct Request<'a> {
     tries: usize,
     /// The invocations of the tries for which a client was ready.
     sent: Vec<OpIndex>,
-    /// Whether a try failed, but may have got an answer: an [`UNEXPECTED`] one, or, as other tools
-    /// record it, that a queue is empty.
+    /// Whether a try failed, but may have got an answer: an [`UNEXPECTED`] or [`MALFORMED`] one,
+    /// or, as other tools record it, that a queue is empty.
     is_unclear: bool,
     /// Whether a try has no completion.
     is_open: bool,
@@ -195,8 +197,10 @@ fn unanswered_requests<'a>(
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
         request.is_unclear |= !is_run && may_be_answer(&op) || op.error_label() == Some(UNEXPECTED);
+        request.is_unclear |= has_error(&op, MALFORMED);
         request.is_open |= op.complete.is_none();
-        request.sent.extend((is_sent(&op) && (has_ended || op.complete.is_some())).then_some(last));
+        let is_sent = !has_error(&op, CLIENT_NOT_READY);
+        request.sent.extend((is_sent && (has_ended || op.complete.is_some())).then_some(last));
     }
     // Only a run repeats an argument, so otherwise any later answer counts if there is no key.
     let latest = last_answers(finals().filter(is_answer));

@@ -74,6 +74,19 @@ fn error_of_run(answer: (&'static str, &'static str)) -> String {
 }
 
 #[test]
+fn a_malformed_answer_is_no_outage() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = serve(|request| match request {
+        it if it.contains("probe") => ("200 OK", r#"{"result":"value","value":null}"#),
+        _ => ("200 OK", "17"),
+    });
+    let mut run = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    run.args(["run", &format!("http://{server}"), "-t", "300ms", "--recovery", "500ms"]);
+    let ran = run.current_dir(&folder).output().unwrap();
+    assert_eq!(ran.status.code(), Some(2), "{ran:?}");
+}
+
+#[test]
 fn a_wrong_password_is_reported_at_once() {
     let error = error_of_run(("401 Who", ""));
     assert!(error.contains("does not work: POST /kv got 401"), "{error}");

@@ -86,6 +86,14 @@ fn a_client_with_a_bug_ends_the_run() {
     }
 }
 
+#[test]
+fn debug_output_is_no_outage() {
+    let client = r#"while read -r next; do case $next in *probe*) ;; *) echo debug;; esac
+        echo '{"type":"ok","value":null}'; done"#;
+    let (_folder, code, stderr) = run_with(client, "recovery = 0.5", "-t 300ms");
+    assert_eq!(code, Some(2), "{stderr}");
+}
+
 /// Each process serves one operation and then refuses everything, as if it had stayed connected to
 /// a node that no longer leads.
 #[test]

@@ -108,6 +108,7 @@ impl Client {
         match status {
             StatusCode::OK => match serde_json::from_slice::<B>(&body) {
                 Ok(response) => Event::Answered(response.into()),
+                // The recovery checker recognizes these words.
                 Err(error) => Event::Lost(format!("the answer is malformed: {error}")),
             },
             StatusCode::BAD_REQUEST => Event::Answered(error(text()).into()),

@@ -122,8 +122,8 @@ pub enum CommandError {
     /// It answered `info` to its first operation.
     #[error("the client could not complete its first operation")]
     Unavailable,
-    /// It printed something other than an answer.
-    #[error("the client printed `{0}`, which is not a valid answer: {1}")]
+    /// It printed something other than an answer. The recovery checker recognizes the first words.
+    #[error("the answer is malformed: the client printed `{0}`: {1}")]
     InvalidAnswer(String, String),
     /// Its answer has the wrong form.
     #[error("the client answered `{f}` with `{answer}`, but `value` must be {expected}")]
@@ -149,10 +149,9 @@ impl CommandError {
     /// Returns whether retrying is pointless, because the client has a bug or its program is
     /// missing.
     pub fn is_permanent(&self) -> bool {
-        let not_found = |status: &ExitStatus| status.code() == Some(NOT_FOUND);
         self.is_bug()
             || matches!(self, CommandError::InvalidAnswer(..))
-            || matches!(self, CommandError::Exited(status) if not_found(status))
+            || matches!(self, CommandError::Exited(status) if status.code() == Some(NOT_FOUND))
     }
 }
 
@@ -183,9 +182,7 @@ impl ClientProcess {
         match timeout(limit, exchange).await {
             Err(_) => Err(CommandError::Timeout(limit)),
             Ok(Some(Ok(line))) => Ok((parse(&line)?, line)),
-            Ok(Some(Err(error))) => {
-                Err(CommandError::InvalidAnswer("...".into(), error.to_string()))
-            }
+            Ok(Some(Err(why))) => Err(CommandError::InvalidAnswer("...".into(), why.to_string())),
             Ok(None) => Err(CommandError::Exited(self.process.0.wait().await?)),
         }
     }
@@ -355,10 +352,7 @@ impl Caller for CommandClient {
         let had_process = self.running.contains_key(&node);
         let answer = match self.unready.take() {
             Some((_, error)) => self.failed(job, &error, false),
-            None => match self.try_call(&job).await {
-                Ok(answer) => answer,
-                Err(error) => self.failed(job, &error, true),
-            },
+            None => self.try_call(&job).await.unwrap_or_else(|why| self.failed(job, &why, true)),
         };
         if had_process && !self.running.contains_key(&node) && self.deployment.is_healed() {
             self.deployment.set_stale_clients();
