@@ -101,6 +101,7 @@ impl<'a> Interpreter<'a> {
         let deadline = after(self.world.now(), limit);
         while !self.stopped && !self.world.state().is_ready {
             if self.world.now() >= deadline {
+                self.world.check_reach()?;
                 // The random conditions of a simulation may prevent it forever.
                 ensure!(
                     self.run.plan.is_simulated(),

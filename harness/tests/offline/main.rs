@@ -29,6 +29,7 @@ mod sim_shards;
 mod sim_storms;
 mod sim_transactions;
 mod sim_true_time;
+mod suspension;
 mod tidy;
 mod verdicts;
 mod why;

@@ -380,10 +380,8 @@ impl Caller for CommandClient {
 
 /// Adds the end of the clients' stderr to an error.
 pub(crate) fn with_log(deployment: &Deployment, why: &str) -> String {
-    match node_logs::tail(&deployment.client_log()) {
-        Some(tail) => format!("{why}\n{tail}"),
-        None => why.to_owned(),
-    }
+    let tail = node_logs::tail(&deployment.client_log());
+    tail.map_or_else(|| why.to_owned(), |tail| format!("{why}\n{tail}"))
 }
 
 /// Returns an operation as a client process reads it; `None` if it needs no process.
