@@ -12,9 +12,9 @@
 //! at best "unknown". Each key is a bank of its own. The caller's [`Rules`] take precedence over
 //! all this.
 
-use super::{Findings, is_granted, results};
+use super::{EventType::Fail, EventType::Info, Findings, is_granted, results};
 use crate::final_phase::of_key;
-use crate::history::{EventType::Fail, History, KeyGroup, OpIndex, OpView, Partition};
+use crate::history::{History, KeyGroup, OpIndex, OpView, Partition};
 use crate::linearizable::describe::describe;
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -108,7 +108,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
 /// define, with no transfer between them. They would agree even if the transfers lost money.
 fn need_tests(banks: &Partition<'_>, reads: &BTreeSet<usize>, declared: bool, to: &mut Findings) {
     let has = |bank: &KeyGroup<'_>, f: &str| bank.ops().any(|op| op.verb() == f);
-    let may_be = |op: &OpView<'_>, f: &str| op.verb() == f && op.outcome != Fail;
+    let maybe = |op: &OpView<'_>, f: &str| op.verb() == f && (op.outcome == Info || is_granted(op));
     // Unless transfers have the keys of banks, each may concern any bank.
     let keyed = banks.groups().any(|it| has(&it, "read") && has(&it, "transfer"));
     for bank in banks.groups().filter(|it| has(it, if keyed { "transfer" } else { "read" })) {
@@ -118,8 +118,8 @@ fn need_tests(banks: &Partition<'_>, reads: &BTreeSet<usize>, declared: bool, to
             to.undecided(|| format!("no read{of} returned any balances"));
             continue;
         };
-        let is_test = |op: OpView<'_>| may_be(&op, "transfer") && (!keyed || op.key() == bank.key);
-        let has_total = declared || bank.ops().any(|op| may_be(&op, "open"));
+        let is_test = |op: OpView<'_>| maybe(&op, "transfer") && (!keyed || op.key() == bank.key);
+        let has_total = declared || bank.ops().any(|op| maybe(&op, "open"));
         if !has_total && !(first..last).any(|at| is_test(history.op(at))) {
             let why = "no successful transfer began between two reads";
             to.undecided(|| format!("{why}{of}; pass --workload-opt total=N"));
