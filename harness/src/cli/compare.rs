@@ -117,8 +117,7 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
         Format::Text => {
             text::print(&comparison);
             if let Some(file) = file {
-                outln!();
-                outln!("page  {}", file.display());
+                outln!("\npage  {}", file.display());
             }
         }
     }
@@ -246,13 +245,14 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
             let advice = format!("{resize}run each alone and compare their folders");
             return Err(usage_error(format!("{sizes} have different default sizes: {advice}")));
         }
+        let shared = first.as_ref().filter(|_| own > 0).map(|it| plans::Nodes::Count(it.1));
+        run_options.nodes = args.options.nodes.clone().or(shared);
         let (plan, file) = plan(configuration, run_options.clone(), args.sim)?;
         run_options.seed = Some(plan.seed.0);
         run_options.nemesis_min = Some(plan.nemesis_min);
         run_options.workload = Some(plan.workload.clone());
         if plan.has_nodes() && run_options.nodes.is_none() {
             first = Some((plan.target.clone(), plan.nodes));
-            run_options.nodes = Some(plans::Nodes::Count(plan.nodes));
         }
         plans.push((plan, file));
     }

@@ -257,6 +257,13 @@ fn targets_do_not_get_a_size_that_they_are_not_made_for() {
 }
 
 #[test]
+fn a_target_without_nodes_may_follow_a_cluster() {
+    let bench = tempfile::tempdir().unwrap();
+    let args = ["compare", "--targets", "raft-kv,null", "--nemesis", "none", "-t", "200ms"];
+    expect(&quorate(bench.path(), &args), 0);
+}
+
+#[test]
 fn undecided_models_are_reported_and_implications_are_used() {
     let bench = tempfile::tempdir().unwrap();
     let one = |process| (process, "write", "x", json!(1));
