@@ -273,6 +273,7 @@ fn one_failed_cas_does_not_suggest_that_there_is_none() {
         let text = "0 invoke cas x [1,2]\n0 fail cas x [1,2]\n".repeat(attempts);
         let why = expect(stats::check, Valid::Unknown, &[], &text).why.unwrap();
         assert_eq!(why.contains("cas=0"), has_hint, "{why}");
+        assert_eq!(why.contains("`quorate run`"), has_hint, "{why}");
     }
 }
 
