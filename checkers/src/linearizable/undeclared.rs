@@ -110,16 +110,16 @@ fn cell(value: &Value) -> &Value {
 }
 
 /// Returns the history without rows, if reads found a number that nobody added. One such sum may
-/// fit by chance, so it counts only if an amount repeats, which is unusual for a set.
+/// fit by chance, so it counts only if an amount repeats or is missing, which is unusual for a set.
 fn with_bare_sums(history: &History) -> Option<History> {
     let all = |f| history.ops().filter(move |op| op.verb() == f);
-    let added: BTreeSet<_> = all("add").map(|op| op.input().as_int()).collect::<Option<_>>()?;
+    let amounts = all("add").map(|op| op.input()).filter(|it| !it.is_null());
+    let added: BTreeSet<_> = amounts.map(Value::as_int).collect::<Option<_>>()?;
     let found = all("read").filter_map(|op| op.output()).map(cell).filter(|it| !it.is_null());
     let sums: BTreeSet<_> = found.map(Value::as_int).collect::<Option<_>>()?;
-    let is_likely = sums.len() > 1 || added.len() < all("add").count();
-    let events = (is_likely && !sums.is_subset(&added)).then(|| history.events().to_vec())?;
+    let is_likely = !sums.is_subset(&added) && (sums.len() > 1 || added.len() < all("add").count());
     let bare = |event: Event| Event { value: cell(&event.value).clone(), ..event };
-    History::collect(events.into_iter().map(bare)).ok()
+    is_likely.then(|| History::collect(history.events().iter().map(Event::from).map(bare)))?.ok()
 }
 
 /// Returns the history with the order of its items reversed: the least becomes the greatest.
