@@ -53,6 +53,9 @@ impl Request {
             options.keys.linearizable |= requested.linearizable_keys;
             options.keys.reads_before_writes |= requested.wfr_keys;
             options.transaction_order.clone_from(&requested.transaction_order);
+            if plan.is_some() && requested.has_rules() {
+                options.if_order_unknown = IfOrderUnknown::Search;
+            }
             if requested.names_anything() && has_snapshots(options) {
                 request.claims.guarantees.push(&TIMESTAMPS);
             }

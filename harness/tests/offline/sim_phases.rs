@@ -7,7 +7,7 @@ use quorate::plan::nemesis::FaultKind;
 use quorate::plan::script::Script;
 use quorate::plan::{External, Plan, Presentation, catalog};
 use quorate::run::remarks;
-use quorate_checkers::history::History;
+use quorate_checkers::history::{History, jsonl};
 use quorate_checkers::verdict::Valid;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -213,6 +213,29 @@ fn a_promise_implies_no_more_than_it_says() {
     assert!(transactions("long-fork", "long-fork").unwrap().is_none());
     assert!(!transactions("wr", "PL-1").unwrap().unwrap().keys.reads_before_writes);
     assert!(transactions("wr", "snapshot").is_err());
+}
+
+/// Returns whether a run violates its promise if one client takes these steps, one by one.
+fn violates(workload: &str, promise: &str, steps: &[&str], rules: &ModelOptions) -> bool {
+    let mut plan = Plan::new("raft-kv", workload, 3);
+    plan.target_options.insert("isolation".to_owned(), promise.to_owned());
+    let events = steps.iter().flat_map(|step| [("invoke", step), ("ok", step)]).enumerate();
+    let lines = events.map(|(time, (kind, step))| {
+        format!(r#"{{"time":{time},"process":0,"type":"{kind}","f":"txn","value":[{step}]}}"#)
+    });
+    let text = lines.collect::<Vec<_>>().join("\n") + "\n";
+    let history = jsonl::read(text.as_bytes(), "run").unwrap();
+    let request = Request::choose(&history, Some(&plan), None, rules).unwrap();
+    checking::check(&history, &request).valid == Valid::False
+}
+
+#[test]
+fn the_lists_of_a_run_can_be_checked_for_linearizable_keys() {
+    let steps = [r#"["append",1,1]"#, r#"["r",1,[]]"#];
+    for linearizable_keys in [false, true] {
+        let rules = ModelOptions { linearizable_keys, ..ModelOptions::default() };
+        assert_eq!(violates("append", "serializable", &steps, &rules), linearizable_keys);
+    }
 }
 
 #[test]

@@ -136,11 +136,8 @@ fn invert(hears: &BTreeMap<NodeId, BTreeSet<NodeId>>) -> Grudge {
     let unheard = |heard: &BTreeSet<NodeId>| -> Vec<NodeId> {
         hears.keys().filter(|node| !heard.contains(node)).copied().collect()
     };
-    hears
-        .iter()
-        .map(|(node, heard)| (*node, unheard(heard)))
-        .filter(|(_, unheard)| !unheard.is_empty())
-        .collect()
+    let cut_off = hears.iter().filter(|(_, heard)| heard.len() < hears.len());
+    cut_off.map(|(node, heard)| (*node, unheard(heard))).collect()
 }
 
 /// The nodes that a fault such as a kill or a pause hits.
