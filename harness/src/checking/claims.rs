@@ -123,9 +123,10 @@ pub fn claims_for(entry: &Entry, promise: &str) -> Result<Claims> {
 /// writes another orders the two only if it cannot read uncommitted data.
 fn isolated(models: Vec<Model>) -> Options {
     let implies = |least| models.iter().any(|model| model.implies(least));
-    let is_current = implies(Model::StrongSnapshotIsolation);
+    let sequential = implies(Model::StrongSessionSnapshotIsolation);
+    let linearizable = implies(Model::StrongSnapshotIsolation);
     let reads_before_writes = implies(Model::ReadCommitted);
-    let keys = KeyRules { sequential: is_current, linearizable: is_current, reads_before_writes };
+    let keys = KeyRules { sequential, linearizable, reads_before_writes };
     let models = if implies(Model::StrictSerializable) { Vec::new() } else { models };
     Options { models, keys, ..Options::default() }
 }

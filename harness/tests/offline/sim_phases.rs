@@ -239,6 +239,13 @@ fn the_lists_of_a_run_can_be_checked_for_linearizable_keys() {
 }
 
 #[test]
+fn a_promise_of_sessions_orders_the_writes_of_each_client() {
+    let steps = [r#"["w",1,1]"#, r#"["w",1,2]"#, r#"["r",1,1]"#];
+    assert!(violates("wr", "strong-session-serializable", &steps, &ModelOptions::default()));
+    assert!(!violates("wr", "serializable", &steps, &ModelOptions::default()));
+}
+
+#[test]
 fn faults_wait_until_the_bank_is_open() {
     let mut plan = random_plan(&short("shards", "bank"), Seed(1)).unwrap();
     plan.schedule[0].at_ms = 0;

@@ -195,9 +195,7 @@ impl ActiveFaults {
             (FaultEvent::Begins(kind), Some(outcome)) if outcome != "skipped" => {
                 self.0.insert(kind);
             }
-            (FaultEvent::Ends(kind), Some("installed" | "skipped")) => {
-                self.0.remove(&kind);
-            }
+            (FaultEvent::Ends(kind), Some("installed" | "skipped")) => _ = self.0.remove(&kind),
             _ => {}
         }
     }
