@@ -444,8 +444,10 @@ fn collect<'a>(
                     }
                     "r" | "read" if value.as_items().is_none() && own.contains(&(key, value)) => {}
                     "rp" => {
-                        for (name, value) in value.as_map().unwrap_or_default() {
-                            add(Some(row(name)), value, false);
+                        let rows = value.as_map().unwrap_or_default().iter();
+                        let rows = rows.map(|(name, value)| (row(name), value));
+                        for (key, value) in rows.filter(|it| !own.contains(it)) {
+                            add(Some(key), value, false);
                         }
                     }
                     "r" | "read" if value.as_items().is_none() => add(Some(key), value, false),

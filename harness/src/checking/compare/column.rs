@@ -386,11 +386,8 @@ fn evidence(models: &[Model], all: &BTreeMap<Model, Anomaly>, history: &History)
             let text = anomaly.explanation.trim_end_matches('.');
             anomaly.explanation = format!("{text}. Note that {note}.");
         }
-        Some(Evidence {
-            model: *model,
-            operations: summary::operation_lines(history, &anomaly),
-            anomaly,
-        })
+        let operations = summary::operation_lines(history, &anomaly);
+        Some(Evidence { model: *model, anomaly, operations })
     });
     shown.collect()
 }
