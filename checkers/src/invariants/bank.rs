@@ -12,8 +12,9 @@
 //! at best "unknown". Each key is a bank of its own. The caller's [`Rules`] take precedence over
 //! all this.
 
-use super::{EventType::Fail, EventType::Info, Findings, is_granted, results};
+use super::{Findings, is_granted, results};
 use crate::final_phase::of_key;
+use crate::history::EventType::{Fail, Info};
 use crate::history::{History, KeyGroup, OpIndex, OpView, Partition};
 use crate::linearizable::describe::describe;
 use crate::value::Value;

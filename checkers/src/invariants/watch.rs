@@ -190,16 +190,18 @@ fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
     value.as_list()?.iter().map(Value::as_pair).collect()
 }
 
-/// Names a change that may be encoded: watches reported several puts, but none as it was written.
+/// Names a change that may be encoded: watches reported several, but none as a put wrote it.
 pub(crate) fn encoded_change(history: &History) -> Option<String> {
-    let puts = results(history.ops(), "put").filter_map(|it| it.1.as_pair());
-    let puts: BTreeMap<_, _> = puts.filter_map(|it| it.0.as_int().zip(pairs(it.1))).collect();
     let all = results(history.ops(), "watch").filter_map(|it| messages(it.1)).flatten();
     let changes = all.flat_map(|it| it.changes).filter(|it| !it.1.is_null());
-    let seen = changes.filter_map(|((at, key), it)| Some(((key, it), *puts.get(&at)?.first()?)));
-    let seen: BTreeMap<Pair<'_>, Pair<'_>> = seen.collect();
-    let is_plain = puts.values().flatten().any(|pair| seen.contains_key(pair));
-    let ((key, value), put) = seen.into_iter().nth(1).filter(|_| !is_plain)?;
+    let seen: BTreeMap<Pair<'_>, _> = changes.map(|((at, key), it)| ((key, it), at)).collect();
+    let puts = results(history.ops(), "put").filter_map(|it| it.1.as_pair());
+    let puts: BTreeMap<_, _> = puts.filter_map(|it| it.0.as_int().zip(pairs(it.1))).collect();
+    let tried = history.ops().filter_map(|op| pairs(op.input())).chain(puts.values().cloned());
+    if seen.len() < 2 || tried.flatten().any(|pair| seen.contains_key(&pair)) {
+        return None;
+    }
+    let ((key, value), put) = seen.iter().find_map(|it| Some((it.0, puts.get(it.1)?.first()?)))?;
     Some(format!("The change to {value} of {key} may mean {} of {}. Decode texts", put.1, put.0))
 }
 
