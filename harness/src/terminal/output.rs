@@ -15,7 +15,8 @@ pub const STDOUT: &str = "-";
 
 /// Writes the file, or [`STDOUT`]. A bad path is an error of the user, a full disk is not.
 pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
-    if path == Path::new(STDOUT) {
+    // The device may lead to a log, which must not be replaced.
+    if path == Path::new(STDOUT) || path == Path::new("/dev/stdout") {
         let mut bytes = Vec::new();
         return write(&mut bytes).map(|()| out::bytes(&bytes));
     }

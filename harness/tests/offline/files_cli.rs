@@ -282,6 +282,16 @@ fn a_folder_of_jepsen_is_converted_but_not_overwritten() {
 }
 
 #[test]
+fn a_log_behind_the_device_of_stdout_is_not_replaced() {
+    let bench = bench();
+    let script = r#"echo before >log; "$0" check bad.jsonl --html /dev/stdout >>log; cat log"#;
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script, env!("CARGO_BIN_EXE_quorate")]).current_dir(bench.path());
+    let log = expect(&shell.output().unwrap(), 0);
+    assert!(log.starts_with("before\n") && log.contains("</html>"));
+}
+
+#[test]
 fn endless_input_does_not_exhaust_the_memory() {
     let bench = bench();
     symlink("/dev/zero", bench.path().join("endless.edn")).unwrap();
