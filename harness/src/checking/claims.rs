@@ -21,7 +21,7 @@ use anyhow::Result;
 use quorate_checkers::checker::{CAUSAL_REVERSE, Claims, STATS, TIMESTAMPS};
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::orders;
-use quorate_checkers::transactions::{KeyRules, Options, Workload};
+use quorate_checkers::transactions::{IfOrderUnknown, KeyRules, Options, Workload};
 use quorate_targets::names::UnknownName;
 use quorate_targets::shards::spanner;
 use quorate_workloads::registry::{self, Entry};
@@ -127,8 +127,11 @@ fn isolated(models: Vec<Model>) -> Options {
     let linearizable = implies(Model::StrongSnapshotIsolation);
     let reads_before_writes = implies(Model::ReadCommitted);
     let keys = KeyRules { sequential, linearizable, reads_before_writes };
+    // Only the search considers a second read of a key. Snapshots require that it equals the first.
+    let searches = reads_before_writes && !implies(Model::SnapshotIsolation);
+    let if_order_unknown = if searches { IfOrderUnknown::Search } else { IfOrderUnknown::Pass };
     let models = if implies(Model::StrictSerializable) { Vec::new() } else { models };
-    Options { models, keys, ..Options::default() }
+    Options { models, keys, if_order_unknown, ..Options::default() }
 }
 
 /// Returns the claims for the checks of a workload that belong to the isolation levels in

@@ -4,9 +4,7 @@ use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
 use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::{Family, Model};
-use quorate_checkers::transactions::{
-    AnomalyKind, IfOrderUnknown, KeyRules, KindSet, Options, isolation,
-};
+use quorate_checkers::transactions::{AnomalyKind, IfOrderUnknown, KeyRules, Options, isolation};
 use quorate_targets::names::UnknownName;
 use std::collections::BTreeSet;
 
@@ -82,10 +80,9 @@ impl ModelOptions {
                 usage_error_from(UnknownName::new("anomaly", name, known))
             })
         };
-        let anomalies: KindSet = self.anomalies.iter().map(kind).collect::<Result<_>>()?;
         Ok(Options {
+            anomalies: self.anomalies.iter().map(kind).collect::<Result<_>>()?,
             models: levels(&self.models)?,
-            anomalies,
             keys: self.key_rules(),
             transaction_order: self.transaction_order.clone(),
             if_order_unknown: open,

@@ -246,6 +246,16 @@ fn a_promise_of_sessions_orders_the_writes_of_each_client() {
 }
 
 #[test]
+fn a_weak_promise_covers_the_second_read_of_a_key() {
+    let none = ModelOptions::default();
+    let changed = [r#"["w",1,1]"#, r#"["r",1,null],["r",1,1]"#];
+    assert!(violates("wr", "repeatable-read", &changed, &none));
+    assert!(!violates("wr", "read-committed", &changed, &none));
+    let circular = [r#"["w",1,1],["r",2,null],["r",2,1]"#, r#"["w",2,1],["r",1,1]"#];
+    assert!(violates("wr", "read-committed", &circular, &none));
+}
+
+#[test]
 fn faults_wait_until_the_bank_is_open() {
     let mut plan = random_plan(&short("shards", "bank"), Seed(1)).unwrap();
     plan.schedule[0].at_ms = 0;
