@@ -32,6 +32,8 @@ use std::time::Duration;
 
 /// The maximum number of clients.
 pub const CONCURRENCY_MAX: usize = 10_000;
+/// The shortest recovery time of remote nodes. It takes this long to notice a stalled connection.
+const REMOTE_RECOVERY_MIN: Duration = Duration::from_secs(5);
 
 /// Default settings of a run. Targets have further defaults of their own.
 pub mod defaults {
@@ -295,6 +297,7 @@ impl Plan {
     /// only one system under test.
     pub fn validate(&self) -> Result<(), String> {
         let kinds = [self.external.is_some(), self.maelstrom.is_some(), self.conditions.is_some()];
+        let is_remote = self.external.as_ref().is_some_and(|it| it.remote.is_some());
         Err(if !self.rate.is_finite() || self.rate < 0.0 {
             format!("--rate {} is not a valid number of operations per second", self.rate)
         } else if !(1..=CONCURRENCY_MAX).contains(&self.concurrency) {
@@ -305,6 +308,8 @@ impl Plan {
             "--nemesis-interval must be at least 10ms".into()
         } else if self.limits.recovery.is_zero() {
             "--recovery must be greater than 0".into()
+        } else if is_remote && self.limits.recovery < REMOTE_RECOVERY_MIN {
+            format!("--recovery must be at least {REMOTE_RECOVERY_MIN:?} for hosts and containers")
         } else if kinds.into_iter().filter(|is_set| *is_set).count() > 1 {
             format!("{} cannot be simulated", self.target)
         } else {

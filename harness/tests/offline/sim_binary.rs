@@ -334,6 +334,14 @@ fn a_run_is_named_from_inside_its_folder() {
 }
 
 #[test]
+fn remote_nodes_need_five_seconds_to_recover() {
+    let bench = tempfile::tempdir().unwrap();
+    let output = quorate(bench.path(), &["run", "ssh:h1", "--like", "redis", "--recovery", "4"]);
+    expect(&output, 254);
+    assert!(String::from_utf8_lossy(&output.stderr).contains("at least 5s"), "{output:?}");
+}
+
+#[test]
 fn a_password_for_ssh_is_neither_printed_nor_stored() {
     let bench = tempfile::tempdir().unwrap();
     let output = quorate(bench.path(), &["run", "ssh:me@::1,me:s3cret@h2", "--like", "etcd"]);

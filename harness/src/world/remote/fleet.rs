@@ -83,7 +83,7 @@ impl Fleet {
     /// Starts an agent beside each node, and tunnels to these `ports` of each.
     pub fn open(site: &Site, plan: &Plan, ports: &BTreeSet<u16>, folder: &Path) -> Result<Fleet> {
         let (members, has_disks) = (plan.members(), plan.faults().contains(&FaultKind::Power));
-        let silence = plan.limits.recovery.clamp(CONNECT_MAX, SILENCE_MAX);
+        let silence = plan.limits.recovery.min(SILENCE_MAX);
         let (accesses, at_end): (Result<Vec<Access>>, _) = match site {
             Site::Ssh { hosts } => {
                 (hosts.iter().map(|it| ssh::access(it, has_disks)).collect(), None)
