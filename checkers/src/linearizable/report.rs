@@ -37,8 +37,11 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
         let why = "the history has no real-time order, so linearizability does not apply";
         return CheckerReport::unknown(why.into());
     }
-    // Adds alone may be those of a counter. As in a register, a write of `null` may return "ok".
-    let counts = |op: OpView<'_>| op.output().is_some_and(|it| !it.is_ok() || op.verb() != "write");
+    // Adds alone may be those of a counter. A write of `null` may return a status.
+    let counts = |op: OpView<'_>| {
+        let is_status = |it: &Value| it.is_ok() || *it == Value::Bool(true);
+        op.output().is_some_and(|it| op.verb() != "write" || !is_status(it))
+    };
     if matches!(kind, ModelKind::AppendList | ModelKind::AppendString | ModelKind::Set)
         && history.ops().any(|op| !ADDS.contains(&op.verb()))
         && let Some(why) = crate::ambiguity::missing_argument(history, counts)
