@@ -1,6 +1,7 @@
 //! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
-use crate::history::{ADDS, ASKS, EventType, EventView, History, OpView, TAKES};
+use crate::findings::missing_argument;
+use crate::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
 use crate::invariants::{encoded_change, feed, is_log, polled_values};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
@@ -256,20 +257,6 @@ fn late_init(history: &History) -> Option<String> {
         "The init at index {} ended after a transaction had begun, so its rows may not have \
          existed at the start. Let all transactions wait for it",
         op.invoke.index
-    ))
-}
-
-/// Names an add or a write that `fits`, and that has a value only in its completion. A checker
-/// that would miss the loss of such a value calls this itself; [`unclear`] doubts only violations.
-pub(crate) fn missing_argument(history: &History, fits: fn(OpView<'_>) -> bool) -> Option<String> {
-    let stores = |f: &str| ADDS.contains(&f) || ["enq", "offer", "put", "w", "write"].contains(&f);
-    let has_value = |end: EventView<'_>| end.kind() != EventType::Fail && !end.value().is_null();
-    let mut unnamed = history.ops().filter(|op| op.input().is_null() && stores(op.f().as_str()));
-    let op = unnamed.find(|op| op.complete.is_some_and(has_value) && fits(*op))?;
-    let (f, index) = (op.f(), op.invoke.index);
-    Some(format!(
-        "The {f} at index {index} has a value only in its completion, so it is unclear what it \
-         stored. Record the argument in the invocation"
     ))
 }
 

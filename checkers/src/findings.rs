@@ -3,7 +3,7 @@
 use crate::evidence::Evidence;
 use crate::figures::Figures;
 use crate::final_phase::key_text;
-use crate::history::{EventType, EventView, History, OpIndex, OpView};
+use crate::history::{ADDS, EventType, EventView, History, OpIndex, OpView};
 use crate::linearizable::describe::events;
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -12,6 +12,20 @@ use std::collections::BTreeMap;
 
 /// The maximum number of anomalies of one type that are explained; all are counted.
 const EXPLAINED_MAX: u64 = 8;
+
+/// Names an add or a write that `fits`, and that has a value only in its completion. A checker
+/// that would miss the loss of such a value calls this itself; `ambiguity` doubts only violations.
+pub(crate) fn missing_argument(history: &History, fits: fn(OpView<'_>) -> bool) -> Option<String> {
+    let stores = |f: &str| ADDS.contains(&f) || ["enq", "offer", "put", "w", "write"].contains(&f);
+    let has_value = |end: EventView<'_>| end.kind() != EventType::Fail && !end.value().is_null();
+    let mut unnamed = history.ops().filter(|op| op.input().is_null() && stores(op.f().as_str()));
+    let op = unnamed.find(|op| op.complete.is_some_and(has_value) && fits(*op))?;
+    let (f, index) = (op.f(), op.invoke.index);
+    Some(format!(
+        "The {f} at index {index} has a value only in its completion, so it is unclear what it \
+         stored. Record the argument in the invocation"
+    ))
+}
 
 /// The anomalies found, counted by type.
 #[derive(Default)]
@@ -75,7 +89,7 @@ impl Findings {
 
     /// Assumes that each successful add or write has its value in its invocation.
     pub(crate) fn need_arguments(&mut self, history: &History) {
-        if let Some(why) = crate::ambiguity::missing_argument(history, |op| op.output().is_some()) {
+        if let Some(why) = missing_argument(history, |op| op.output().is_some()) {
             self.give_up(why);
         }
     }

@@ -44,7 +44,7 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
     };
     if matches!(kind, ModelKind::AppendList | ModelKind::AppendString | ModelKind::Set)
         && history.ops().any(|op| !ADDS.contains(&op.verb()))
-        && let Some(why) = crate::ambiguity::missing_argument(history, counts)
+        && let Some(why) = crate::findings::missing_argument(history, counts)
     {
         return CheckerReport::unknown(why);
     }

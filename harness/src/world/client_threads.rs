@@ -8,7 +8,6 @@
 
 use crate::sync::locked;
 use crate::terminal::interrupt;
-use crate::world::processes::StartError;
 use crate::world::{Answer, Operation, WorldEvent};
 use quorate_checkers::history::Nanos;
 use quorate_targets::api::Outcome;
@@ -24,6 +23,8 @@ use tokio::sync::mpsc as tasks;
 const WORKERS: usize = 2;
 /// How long the harness may be suspended. That time counts for all timeouts, and as load.
 const SUSPENSION_MAX: Duration = Duration::from_secs(5);
+pub(super) const SUSPENDED: &str =
+    "Quorate was suspended for several seconds, for example by Ctrl-Z";
 
 /// Runs the operations of one client thread.
 pub(crate) trait Caller: Send + 'static {
@@ -65,7 +66,7 @@ fn watch_for_suspension(events: Sender<WorldEvent>) -> io::Result<Arc<Mutex<Inst
         while let Some(awake) = watched.upgrade() {
             let now = Instant::now();
             if now.duration_since(*locked(&awake)) >= SUSPENSION_MAX {
-                let _ = events.send(WorldEvent::Aborted(StartError::Suspended.to_string()));
+                let _ = events.send(WorldEvent::Aborted(SUSPENDED.into()));
                 break;
             }
             *locked(&awake) = now;
@@ -93,9 +94,9 @@ impl ClientThreads {
         Ok(ClientThreads { epoch, awake, operations: Vec::new(), events, sender, runtime })
     }
 
-    /// Fails if the harness has been suspended, even before the event for that has come.
-    pub(super) fn check_awake(&self) -> Result<(), StartError> {
-        (locked(&self.awake).elapsed() < SUSPENSION_MAX).then_some(()).ok_or(StartError::Suspended)
+    /// Checks whether the harness has been suspended, even before the event for that has come.
+    pub(super) fn was_suspended(&self) -> bool {
+        locked(&self.awake).elapsed() >= SUSPENSION_MAX
     }
 
     /// Adds a thread for each of these clients.

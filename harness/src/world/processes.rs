@@ -56,7 +56,7 @@ pub enum StartError {
     #[error("interrupted before the test was complete")]
     Interrupted,
     /// The harness did not run for so long that timeouts say nothing about the nodes.
-    #[error("Quorate was suspended for several seconds, for example by Ctrl-Z")]
+    #[error("{}", super::client_threads::SUSPENDED)]
     Suspended,
 }
 
@@ -148,7 +148,8 @@ impl Processes {
                 () = interrupt::requested() => Err(StartError::Interrupted),
             }
         })?;
-        if started.is_ok() { Ok(started) } else { self.threads.check_awake().map(|()| started) }
+        let is_excused = started.is_err() && self.threads.was_suspended();
+        if is_excused { Err(StartError::Suspended) } else { Ok(started) }
     }
 
     /// Applies the faults to this cluster from now on, and reports the exits of its nodes.
@@ -227,7 +228,9 @@ impl World for Processes {
 
     fn failed_restart(&self) -> Option<WorldEvent> {
         let NodeKind::Maelstrom(network) = &self.nodes else { return None };
-        self.threads.check_awake().ok()?;
+        if self.threads.was_suspended() {
+            return None;
+        }
         let why = "after a restart, it did not answer `init` or `topology`, even without faults";
         let value = protocol::value(&network.starting()?.to_string(), why, None);
         Some(WorldEvent::Noted { f: protocol::NOT_STARTED, value })
@@ -247,7 +250,7 @@ impl World for Processes {
     }
 
     fn check_reach(&self) -> anyhow::Result<()> {
-        self.threads.check_awake()?;
+        anyhow::ensure!(!self.threads.was_suspended(), StartError::Suspended);
         let NodeKind::External(deployment) = &self.nodes else { return Ok(()) };
         let Some(fleet) = deployment.fleet() else { return Ok(()) };
         fleet.check_reach(|node| deployment.is_down(node))

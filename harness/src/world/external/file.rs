@@ -59,7 +59,7 @@ const KEYS: [&str; 25] = [
 const NODE_KEYS: [&str; 5] = ["setup", "start", "ready", "client", "leader"];
 
 /// Texts by name, such as the values of options.
-pub(super) type Texts = BTreeMap<String, String>;
+type Texts = BTreeMap<String, String>;
 
 /// An error in a target file, with its position.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,9 +1,10 @@
 //! The table of the built-in clients, by the scheme of their URLs.
 
-use super::{etcd, file::Texts, http, sql, template};
+use super::{etcd, http, sql, template};
 use crate::checking;
 use quorate_targets::names::UnknownName;
 use quorate_workloads::registry;
+use std::collections::BTreeMap;
 
 /// A kind of built-in client.
 #[derive(Clone, Copy, Debug)]
@@ -142,7 +143,11 @@ impl Scheme {
 
     /// Returns the workloads that it supports, each with the model that it is checked against.
     /// The arguments matter only for SQL databases.
-    pub(super) fn promises(&self, level: sql::Level, has_replicas: bool) -> Texts {
+    pub(super) fn promises(
+        &self,
+        level: sql::Level,
+        has_replicas: bool,
+    ) -> BTreeMap<String, String> {
         let promise = |entry: &registry::Entry| {
             let model = is_sql(self.name).then(|| sql::promise(entry, level, has_replicas));
             let model = model.unwrap_or_else(|| Some(checking::default_guarantee(entry)))?;
