@@ -201,7 +201,8 @@ pub(crate) fn encoded_change(history: &History) -> Option<String> {
     if seen.len() < 2 || tried.flatten().any(|pair| seen.contains_key(&pair)) {
         return None;
     }
-    let ((key, value), put) = seen.iter().find_map(|it| Some((it.0, puts.get(it.1)?.first()?)))?;
+    let mut last = seen.iter().rev();
+    let ((key, value), put) = last.find_map(|it| Some((it.0, puts.get(it.1)?.first()?)))?;
     Some(format!("The change to {value} of {key} may mean {} of {}. Decode texts", put.1, put.0))
 }
 
