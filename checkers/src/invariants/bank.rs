@@ -293,7 +293,7 @@ fn check_read(
         let why = || explain(format!("The balances add up to {sum} instead of {}", bank.total));
         findings.add("wrong-total", [op], why);
     }
-    Some(sum)
+    (!balances.is_empty()).then_some(sum)
 }
 
 #[cfg(test)]
