@@ -16,7 +16,7 @@ const KEYS: &str = "Reads or takes have arguments, but no operation has a key, s
 const OBJECTS: &str = "Results have Java objects or shortened lists, whose text `#object[...]`, \
                        `#<...>` or `...` does not show which are equal. Record their contents as \
                        plain values";
-const BATCHES: &str = "An added list may be a batch. Record an operation for each of its items";
+const BATCHES: &str = "A list may be a batch. Record an operation for each of its items";
 /// The reason for [`History::without_open_clears`].
 pub const CLEARS: &str = "A transaction without a result writes null, and the history may be right \
                           if that found nothing to delete, and so conflicted with no other write";
@@ -139,18 +139,27 @@ fn wrapped_values(history: &History) -> Option<String> {
     ))
 }
 
-/// Checks whether the items of an added list were found one by one, and no such list as a whole.
+/// Checks whether an item of an added list was found by itself, and no such list as a whole; or
+/// whether the same holds for removed lists and added items.
 fn may_have_batches(history: &History) -> bool {
-    let adds = history.ops().filter(|op| ADDS.contains(&op.verb()) && !op.lacks_invocation());
-    let lists: BTreeSet<_> = adds.filter_map(|op| op.input().as_items()).collect();
-    let asks = history.ops().filter(|op| !lists.is_empty() && ASKS.contains(&op.verb()));
-    let found = asks.filter_map(|op| match op.verb() {
-        "read" | "drain" => op.output()?.as_items(),
-        _ => op.output().filter(|it| !it.is_null()).map(std::slice::from_ref),
+    let arguments = |verbs: &'static [&str]| {
+        let ops = history.ops().filter(|op| verbs.contains(&op.verb()) && !op.lacks_invocation());
+        ops.map(|op| op.input())
+    };
+    let is_split = |verbs, items: &mut dyn Iterator<Item = &Value>| {
+        let lists: BTreeSet<_> = arguments(verbs).filter_map(Value::as_items).collect();
+        let items: BTreeSet<_> = items.take_while(|_| !lists.is_empty()).collect();
+        !items.iter().filter_map(|it| it.as_items()).any(|list| lists.contains(list))
+            && lists.iter().copied().flatten().any(|it| items.contains(it))
+    };
+    let found = history.ops().filter_map(|op| match (op.verb(), op.output()?) {
+        ("read" | "drain", result) => result.as_items(),
+        ("contains", Value::Bool(true)) => Some(std::slice::from_ref(op.input())),
+        (f, result) => {
+            (ASKS.contains(&f) && !result.is_null()).then_some(std::slice::from_ref(result))
+        }
     });
-    let found: BTreeSet<&Value> = found.flatten().collect();
-    !found.iter().filter_map(|it| it.as_items()).any(|list| lists.contains(list))
-        && lists.iter().any(|list| !list.is_empty() && list.iter().all(|it| found.contains(it)))
+    is_split(&ADDS, &mut found.flatten()) || is_split(&["remove"], &mut arguments(&ADDS))
 }
 
 /// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.

@@ -65,12 +65,11 @@
 //! ```
 //!
 //! To check an object of your own, write its model: a pure function of a dozen lines (see
-//! [`model`]). For the built-in types of object, [`check_calls`] uses algorithms whose cost does
-//! not grow with concurrency. [`check`] does the same for a recorded [`History`], key by key.
+//! [`model`]). For the built-in types of object, [`check`] decides a [`History`] key by key, with
+//! algorithms whose cost does not grow with concurrency.
 //!
 //! [`Call::crashed`]: linearizable::Call::crashed
 //! [`check`]: linearizable::check
-//! [`check_calls`]: linearizable::check_calls
 //! [`History`]: history::History
 
 #![warn(missing_docs)]

@@ -6,9 +6,8 @@
 //!
 //! For a model of your own there are three functions: [`is_linearizable`] returns a bool,
 //! [`verdict`] respects a budget, and [`explain`] adds evidence. They use a search that is exact
-//! for any [`Model`]. [`check_calls`] takes calls on a known object and uses its special
-//! algorithm. [`minimize`] finds a small history that still fails, and [`staleness`] measures how
-//! stale reads were.
+//! for any [`Model`]. [`minimize`] finds a small history that still fails, and [`staleness`]
+//! measures how stale reads were.
 
 mod append;
 mod by_model;
@@ -17,7 +16,6 @@ mod container;
 mod counter;
 pub(crate) mod describe;
 mod failure;
-mod from_calls;
 mod grow_only_set;
 mod guess;
 mod initial;
@@ -46,7 +44,6 @@ mod variant;
 pub use call::Call;
 pub(crate) use describe::success;
 pub use describe::{CHECKER, counted};
-pub use from_calls::{Request, check_calls, history_of};
 pub use guess::{check_each, guess, has_rows};
 pub(crate) use initial::{filling, same_initial};
 pub use key::Algorithm;

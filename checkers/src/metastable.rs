@@ -6,8 +6,8 @@
 //! least 5 s after the last fault has ended. It divides the latter into five periods.
 //!
 //! * Valid: over these 10 s, goodput is at least half of what it was.
-//! * Invalid: it is below half in every period. The offered load is at least 75 % of what it was in
-//!   every period, and at most 115 % over all of them.
+//! * Invalid: it is below half in every period, but not in the 2 s before the first fault. The
+//!   offered load is at least 75 % of what it was in every period, and at most 115 % over all.
 //! * Unknown: anything else. For example, clients that wait for each other offer less load to a
 //!   slow system, so their history cannot show whether it would serve the original load. And a
 //!   failure may be an answer: a lock is held, a queue is empty, a `cas` finds another value.
@@ -408,6 +408,8 @@ pub fn check(history: &History) -> CheckerReport {
     } else if offered(&after, 115).is_gt() || periods.iter().any(|it| offered(it, 75).is_lt()) {
         let cause = "but the offered load did not stay the same";
         (Valid::Unknown, format!("goodput was {goodput}, {cause}: {load}"))
+    } else if is_low(&Load::of(history, before.time.end - PERIOD..before.time.end)) {
+        (Valid::Unknown, format!("goodput was {goodput}, but it had fallen before the fault began"))
     } else if history.has_gaps() {
         (Valid::Unknown, format!("goodput was {goodput}, but gaps may hide faults or answers"))
     } else if !periods.iter().all(is_low) {

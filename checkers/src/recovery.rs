@@ -35,6 +35,9 @@ pub const CLIENT_NOT_READY: &str = "client-not-ready";
 
 /// The label of errors of operations whose response does not fit their request.
 pub const UNEXPECTED: &str = "protocol";
+/// The beginning of the error text of a client process that exited, although the database had just
+/// answered its first operation.
+pub const CLIENT_CRASHED: &str = "client-crashed";
 /// The beginning of the error text for an answer that cannot be parsed, whatever the label is.
 const MALFORMED: &str = "the answer is malformed";
 
@@ -161,7 +164,7 @@ struct Request<'a> {
     /// The invocations of the tries for which a client was ready.
     sent: Vec<OpIndex>,
     /// Whether a try failed, but may have got an answer: an [`UNEXPECTED`] or [`MALFORMED`] one,
-    /// or, as other tools record it, that a queue is empty.
+    /// one that crashed the client, or, as other tools record it, that a queue is empty.
     is_unclear: bool,
     /// Whether a try has no completion.
     is_open: bool,
@@ -197,7 +200,7 @@ fn unanswered_requests<'a>(
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
         request.is_unclear |= !is_run && may_be_answer(&op) || op.error_label() == Some(UNEXPECTED);
-        request.is_unclear |= has_error(&op, MALFORMED);
+        request.is_unclear |= has_error(&op, MALFORMED) || has_error(&op, CLIENT_CRASHED);
         request.is_open |= op.complete.is_none();
         let is_sent = !has_error(&op, CLIENT_NOT_READY);
         request.sent.extend((is_sent && (has_ended || op.complete.is_some())).then_some(last));

@@ -19,7 +19,7 @@ const KEYS: u64 = 10;
 const PER_KEY: u64 = 200;
 
 /// Asks for a write or a read of a key, and gets its answer.
-fn ask(watch: &LiveCheck, key: u64, f: &str, value: u64) {
+fn ask(watch: &mut LiveCheck, key: u64, f: &str, value: u64) {
     for kind in [EventType::Invoke, EventType::Ok] {
         watch.push(&Event {
             index: OpIndex(0),
@@ -38,13 +38,13 @@ fn ask(watch: &LiveCheck, key: u64, f: &str, value: u64) {
 
 fn main() {
     for minutes in [1, 10, 60] {
-        let watch = LiveCheck::new(ModelKind::Register);
+        let mut watch = LiveCheck::new(ModelKind::Register);
         let began = Instant::now();
         for operation in 0..minutes * 60 * PER_SECOND / 2 {
             let generation = operation / (KEYS * PER_KEY / 2);
             let key = generation * KEYS + operation % KEYS;
-            ask(&watch, key, "write", operation);
-            ask(&watch, key, "read", operation);
+            ask(&mut watch, key, "write", operation);
+            ask(&mut watch, key, "read", operation);
             if operation % 1_000 == 0 {
                 let due =
                     Duration::from_secs_f64(2.0 * operation as f64 / (PER_SECOND * FASTER) as f64);
@@ -54,7 +54,7 @@ fn main() {
         assert!(!watch.is_violated(), "nothing was wrong so far");
         let wrong = Instant::now();
         for (f, value) in [("write", 1), ("write", 2), ("read", 1)] {
-            ask(&watch, u64::from(u32::MAX), f, value);
+            ask(&mut watch, u64::from(u32::MAX), f, value);
         }
         while !watch.is_violated() {
             sleep(Duration::from_millis(1));

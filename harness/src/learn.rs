@@ -11,14 +11,14 @@ use crate::plan::Plan;
 use crate::report;
 use crate::run::results::{self, VerdictFile, file};
 use crate::run::{Run, remarks};
-use anyhow::{Context, Result};
+use crate::terminal::output;
+use anyhow::Result;
 use exercise::Exercise;
 use std::path::Path;
 
 /// Runs a plan in `folder` and removes everything that names the bug.
 pub fn run_hidden(exercise: &Exercise, run: Run, folder: &Path) -> Result<()> {
-    std::fs::create_dir_all(folder)
-        .with_context(|| format!("cannot create {}", folder.display()))?;
+    output::create_folder(folder)?;
     let done = run.carry_out(folder.to_owned(), true)?;
     let mut shown = Plan { bugs: Vec::new(), ..done.plan };
     shown.command = format!("quorate learn {}", exercise.name);

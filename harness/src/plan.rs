@@ -302,8 +302,8 @@ impl Plan {
             format!("--rate {} is not a valid number of operations per second", self.rate)
         } else if !(1..=CONCURRENCY_MAX).contains(&self.concurrency) {
             format!("the number of clients must be from 1 to {CONCURRENCY_MAX}")
-        } else if self.time_limit.is_zero() {
-            "--time-limit must be greater than 0".into()
+        } else if self.time_limit < Duration::from_millis(1) {
+            "--time-limit must be at least 1ms".into()
         } else if self.nemesis_interval < Duration::from_millis(10) {
             "--nemesis-interval must be at least 10ms".into()
         } else if self.limits.recovery.is_zero() {

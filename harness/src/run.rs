@@ -104,7 +104,9 @@ impl Run {
         if self.plan.fail_fast && object.is_none() {
             progress.print_line("--fail-fast has no effect: this run is checked only at its end");
         }
-        let check = object.filter(|_| self.plan.fail_fast || !quiet).map(LiveCheck::new);
+        let is_repeatable = self.plan.fail_fast && self.plan.is_simulated();
+        let start = if is_repeatable { LiveCheck::repeatable } else { LiveCheck::new };
+        let check = object.filter(|_| self.plan.fail_fast || !quiet).map(start);
         let mut recorder = Recorder::create(folder.join(file::HISTORY), check)?;
         let logs = (!self.plan.is_simulated()).then(|| LogLimit::start(&folder)).transpose()?;
         let Remains { messages, sent, links, trace, leftovers } =

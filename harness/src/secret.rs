@@ -213,6 +213,19 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     Some(begin..begin + length.max(last)?)
 }
 
+/// Returns the characters that end the value of the parameter at `begin`, if that is in the query
+/// of a URL whose end is certain: it is in quotes, or it is the whole text.
+fn query_ends(text: &str, begin: usize) -> Option<&'static str> {
+    let word = text[..begin].strip_suffix(['?', '&'])?.rsplit(char::is_whitespace).next()?;
+    let is_whole = !text.contains(char::is_whitespace) && text.matches("://").count() == 1;
+    match word.rsplit_once("://")?.0.trim_end_matches(char::is_alphanumeric).chars().last() {
+        None if is_whole => Some("&"),
+        Some('"') => Some("&\"\\"),
+        Some('\'' | '`') => Some("&'`"),
+        _ => None,
+    }
+}
+
 /// Finds the passwords in a text: `://USER:PASSWORD@`, `password=PASSWORD`,
 /// `"password": "PASSWORD"`, `--password PASSWORD` and the like.
 fn passwords(text: &str) -> Vec<Range<usize>> {
@@ -238,7 +251,9 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         }
         // A comma separates options, but not the arguments and variables of a command.
         let is_option = !is_argument && name.contains(char::is_lowercase);
-        let ends = |c: char| c.is_whitespace() || "\"'`\\;&".contains(c) || (is_option && c == ',');
+        let query = query_ends(text, begin).filter(|_| !value.starts_with(MARK));
+        let stops = query.unwrap_or(if is_option { "\"'`\\;&," } else { "\"'`\\;&" });
+        let ends = |c: char| c.is_whitespace() || stops.contains(c);
         // A command may continue on the next line.
         let value = value.strip_prefix("\\\n").map_or(value, str::trim_start);
         // Quotes within a quoted command have backslashes.

@@ -19,6 +19,7 @@ mod recheck;
 mod runs;
 mod stored;
 
+use crate::usage::usage_error;
 use anyhow::{Context, Result};
 use axum::Router;
 use axum::http::{StatusCode, header};
@@ -67,9 +68,9 @@ impl Server {
             checks: Arc::new(Semaphore::new(1)),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
         };
-        let listener = TcpListener::bind(address)
-            .await
-            .with_context(|| format!("cannot listen on {address}; name another --port"))?;
+        let taken =
+            |why| usage_error(format!("cannot listen on {address}; name another --port: {why}"));
+        let listener = TcpListener::bind(address).await.map_err(taken)?;
         let address = listener.local_addr().context("the listener has no address")?;
         let guard = Guard::of(address);
         let url = format!("http://{address}/?token={}", guard.token());

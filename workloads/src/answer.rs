@@ -31,8 +31,10 @@ impl Form {
     fn of(workload: &str, f: &str) -> Form {
         match workload {
             "register" | "queue" | "lock" | "session" | "wr" | "mini-txn" | "long-fork"
-            | "write-skew" | "closed-predicate" => Form::NumberOrNull,
-            "append" => Form::ListOrNull,
+            | "write-skew" | "closed-predicate" | "lin-kv" | "txn-rw-register" => {
+                Form::NumberOrNull
+            }
+            "append" | "txn-list-append" | "g-set" | "broadcast" => Form::ListOrNull,
             "set" | "g2" | "causal-reverse" => Form::List,
             "g-counter" | "pn-counter" | "monotonic" | "once" => Form::Number,
             "orders" if f == "drain" => Form::Number,
@@ -175,7 +177,9 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 39] = [
+    const ANSWERS: [Row; 41] = [
+        ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
+        ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),
         ("orders", "drain", "null", "3", Ok("3")),
         ("register", "cas", "[1,2]", r#""0""#, Err("must be `fail`")),

@@ -61,8 +61,8 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
     Ok(Box::new(Shop::new(weights, customers, items, seed.stream("main"), nodes)))
 }
 
-/// Waits until no order is in progress. The answer that some are is news if there are fewer than
-/// before. If the number stays the same, they are stuck.
+/// Waits until no order is in progress. The answer that some are is news if their number has
+/// changed. If it stays the same, they are stuck.
 fn drain(request: Invocation) -> Box<dyn Task> {
     let mut before: Option<Value> = None;
     repeated(request, move |event| {

@@ -158,7 +158,8 @@ struct Drain {
 impl Task for Drain {
     fn next(&mut self, _: Process) -> Invocation {
         self.turn += 1;
-        let redrives = self.redrive && self.turn.is_multiple_of(REDRIVE_ONE_IN);
+        // Early, because a queue whose dequeues wait gets only a few turns.
+        let redrives = self.redrive && self.turn % REDRIVE_ONE_IN == 2;
         Invocation { f: if redrives { "redrive" } else { "dequeue" }.into(), ..self.take.clone() }
     }
 
@@ -166,6 +167,7 @@ impl Task for Drain {
         let mut missing = self.missing.lock().unwrap_or_else(PoisonError::into_inner);
         match (event.kind, &event.value) {
             (EventType::Ok, Value::Null) if missing.is_empty() => Progress::Complete,
+            (EventType::Ok, Value::Null) if event.f.as_str() == "redrive" => Progress::Partial,
             (EventType::Ok, Value::Null) => Progress::Same,
             // An `info` with a message: it is not known whether the queue will deliver it again.
             (EventType::Ok | EventType::Info, message) if !message.is_null() => {

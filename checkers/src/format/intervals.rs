@@ -57,8 +57,13 @@ pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> 
         calls.iter().filter(|it| it.f == "insert").map(|it| &it.input).collect();
     let is_known = |call: &Call| call.output.is_null() || items.contains(&call.output);
     let may_be_least = !items.is_empty() && calls.iter().all(is_known);
+    let done = |f| calls.iter().filter(move |it| it.f == f && it.output != Value::Bool(false));
+    let released = done("release").map(|it| it.begin).min();
     if !may_be_least && calls.iter().all(|call| call.f != "acquire") {
         history.set_initial(Value::Null);
+    } else if released.is_some_and(|begin| done("acquire").all(|it| begin < it.end)) {
+        // Nothing shows earlier permits, and the operations alone may also fit a mutex.
+        history.set_initial(Value::Int(0));
     }
     history.zero_is_null = calls.iter().any(|call| call.f == "cas");
     Ok(ParsedHistory { history, notes })

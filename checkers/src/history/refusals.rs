@@ -90,13 +90,13 @@ impl History {
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
     }
 
-    /// Returns the history without the first message of each watch from a named revision, if there
-    /// are several, and none has changes. They may only confirm the watch, as etcd's `created`.
+    /// Returns the history without the first message of each watch from a named revision, if none
+    /// of these has changes. They may only confirm the watch, as etcd's `created`.
     pub(crate) fn without_confirmations(&self) -> Option<History> {
         let opens = self.ops().filter(|op| op.verb() == "watch" && op.input().as_int() > Some(0));
         let answers = opens.filter_map(|op| op.end().zip(op.output()?.as_list()?.split_first()));
         let answers: Vec<_> = answers.collect();
-        let mut events = (answers.len() > 1 && !self.is_run()).then(|| self.events().to_vec())?;
+        let mut events = (!answers.is_empty() && !self.is_run()).then(|| self.events().to_vec())?;
         for (end, (first, rest)) in answers {
             first.as_pair().filter(|(_, changes)| changes.is_empty_collection())?;
             events[end.0 as usize].value = Value::list(rest);

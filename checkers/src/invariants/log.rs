@@ -75,7 +75,9 @@ pub fn check(history: &History) -> CheckerReport {
     let readings = consumers::check(&steps, &offsets, &mut findings);
     fates::check(&steps, &readings, &mut findings);
     cycles::check(&steps, &mut findings);
-    if !findings.figures.found.is_empty() && steps.mixes_keys() {
+    // The send to one database may look like a retry that makes up for a loss in another.
+    let has_retries = steps.messages.iter().any(|message| message.sends > 1);
+    if (has_retries || !findings.figures.found.is_empty()) && steps.mixes_keys() {
         let why = "operations with different values of `key` may use logs of the same name; check \
                    one key at a time";
         findings.give_up(why.to_owned());

@@ -107,7 +107,7 @@ pub fn check(history: &History) -> CheckerReport {
         if store.put(op).is_none() {
             findings.give_up(format!(
                 "the `put` at index {} must take [[key,value],...], and return a revision with \
-                 those of these pairs that it wrote, as in [7,[[key,value]]]",
+                 those of these pairs that it wrote, each key once, as in [7,[[key,value]]]",
                 op.invoke.index
             ));
         }
@@ -190,6 +190,10 @@ fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
     value.as_list()?.iter().map(Value::as_pair).collect()
 }
 
+fn has_distinct_keys(pairs: &[Pair<'_>]) -> bool {
+    pairs.iter().map(|pair| pair.0).collect::<BTreeSet<_>>().len() == pairs.len()
+}
+
 /// Names a change that may be encoded: watches reported several, but none as a put wrote it.
 pub(crate) fn encoded_change(history: &History) -> Option<String> {
     let all = results(history.ops(), "watch").filter_map(|it| messages(it.1)).flatten();
@@ -224,7 +228,9 @@ impl<'a> Store<'a> {
     /// Learns what a put wrote. Returns `None` if it is malformed.
     fn put(&mut self, op: OpView<'a>) -> Option<()> {
         let Some(output) = op.output() else {
-            let are_known = |all: &Vec<_>| !all.is_empty() || op.outcome == EventType::Fail;
+            let are_known = |all: &Vec<_>| {
+                !all.is_empty() && has_distinct_keys(all) || op.outcome == EventType::Fail
+            };
             for pair in pairs(op.input()).filter(are_known)? {
                 let attempts = self.attempts.entry(pair).or_default();
                 match op.outcome {
@@ -236,6 +242,7 @@ impl<'a> Store<'a> {
         };
         let [revision, written] = output.as_list()? else { return None };
         let (revision, written) = (revision.as_int()?, pairs(written)?);
+        has_distinct_keys(&written).then_some(())?;
         if let Some(asked) = pairs(op.input()).filter(|asked| !asked.is_empty()) {
             let asked = BTreeSet::from_iter(asked);
             written.iter().all(|pair| asked.contains(pair)).then_some(())?;
@@ -247,7 +254,7 @@ impl<'a> Store<'a> {
         for (key, value) in written {
             self.attempts.entry((key, value)).or_default().has_succeeded = true;
             let before = self.changes.insert((revision, key), (value, op));
-            let rival = before.filter(|(other, by)| *other != value && by.position != op.position);
+            let rival = before.filter(|(other, _)| *other != value);
             self.rivals.extend(rival.map(|rival| ((revision, key), rival)));
         }
         Some(())

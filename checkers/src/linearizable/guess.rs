@@ -253,18 +253,24 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let is_lock =
         has_token || may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
     let semaphore = !is_lock && history.ops().all(fits_semaphore) && (counts || empty || tries);
-    // A lock can be free already, but only a semaphore is filled before its first acquire.
-    let is_first = |release: OpView<'_>| first("acquire").all(|op| release.precedes(&op));
-    let is_filled = release.filter(|op| op.outcome == EventType::Ok).is_some_and(is_first);
-    let refuses = !is_filled && first("release").any(|op| success(&op) == Some(false));
-    let names_clients = history.ops().all(own) && (refuses || !(tries && empty));
-    let lock = may_be_lock || had_holder || names_clients || !semaphore;
+    let has_permits = is_filled(history) || empty && history.initial().as_int().is_some();
+    let names_clients = history.ops().all(own) && !(tries && has_permits);
+    // A client may also release a lock that it has failed to acquire.
+    let may_clean_up = may_name_holders && release.is_some_and(|op| op.outcome == EventType::Info);
+    let lock = may_be_lock || had_holder || names_clients || may_clean_up || !semaphore;
     let kinds = [
         (ModelKind::Mutex, lock),
         (ModelKind::OwnedLock, lock && !is_released_by_others(history)),
         (ModelKind::Semaphore, semaphore),
     ];
     kinds.into_iter().filter(|(_, fits)| *fits).map(|(kind, _)| kind).collect()
+}
+
+/// Returns whether the first release succeeded before any acquire began, as only in a semaphore.
+pub(super) fn is_filled(history: &History) -> bool {
+    let all = |f: &'static str| history.ops().filter(move |op| op.verb() == f);
+    let first = all("release").find(|op| matches!(lock_input(op), Ok(Some(_))));
+    first.is_some_and(|it| it.outcome == EventType::Ok && all("acquire").all(|op| it.precedes(&op)))
 }
 
 /// Returns whether a semaphore has an operation with this name and argument.

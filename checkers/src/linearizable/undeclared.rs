@@ -4,7 +4,7 @@
 //! A history that declares its initial value is checked as it is. Minimal histories do so, because
 //! a few operations often fit such an object by chance.
 
-use super::guess::fits_semaphore;
+use super::guess::{fits_semaphore, is_filled};
 use super::objects::{lock_input, token};
 use super::{ModelKind, Options, check, success};
 use crate::history::{Event, History, INITIAL, KeyGroup, OpView};
@@ -18,6 +18,8 @@ const PERMITS: &str = "An acquire succeeded or timed out before any release succ
                        none). If it is a lock, use --model lock";
 const STATUS: &str = "These results fit only a lock. If this is a semaphore, record them as true \
                       or false. If it is a lock, use --model lock";
+const MUTEX: &str = "The history may be right if this is a mutex. Then use --model mutex. If it is \
+                     a semaphore, say with --initial how many permits it had at first (0 for none)";
 const LEAST: &str = "The history may be right if the priority queue returns the least item first. \
                      Then negate the items. If it must return the greatest first, use \
                      --model priority-queue";
@@ -69,7 +71,16 @@ pub fn undeclared(
     if may_count || is_checked {
         let partition = history.by_key();
         let has_permits = partition.groups().any(|group| begins_with_acquire(&group));
-        return has_permits.then_some(PERMITS).or((!is_checked).then_some(STATUS));
+        let may_lock = || {
+            (!kinds.contains(&ModelKind::Mutex)
+                && !is_filled(history)
+                && fits(history, ModelKind::Mutex))
+            .then_some(MUTEX)
+        };
+        return has_permits
+            .then_some(PERMITS)
+            .or((!is_checked).then_some(STATUS))
+            .or_else(may_lock);
     }
     let is_take =
         |op: &OpView<'_>| !matches!(op.verb(), "insert" | "push") && op.output().is_some();

@@ -36,8 +36,8 @@ pub(super) fn undated(facts: &OrderHistory<'_>) -> Option<String> {
             && !is_undone(facts, order)
     })?;
     Some(format!(
-        "order {id} has effects, but is not in the book; record `now` and `at` in the audits to \
-         show whether it came later"
+        "order {id} has effects, but is not in the book; record `now` and `at` in the audits, and \
+         `time` in nanoseconds, to show whether it came later"
     ))
 }
 
@@ -100,7 +100,7 @@ fn partial(
         let is_late = |effect: &Effect<'_>| {
             let audit = facts.audits[effect.service].op;
             let took = audit.complete.map_or(0, |end| end.time().0 - audit.invoke.time().0);
-            effect.at.saturating_add_unsigned(took / 2) > read
+            !audit.invoke.is_timed() || effect.at.saturating_add_unsigned(took / 2) > read
         };
         if (facts.is_excerpt || order.places().next().is_some())
             && order.effects.iter().all(is_late)

@@ -382,7 +382,7 @@ impl<'h> OrderHistory<'h> {
             }
             let (change, after) = (int(op, item, "change")?, int(op, item, "after")?);
             let (now, at) = (int(op, value, "now")?, int(op, item, "at")?);
-            let is_dated = has(value, "now") && has(item, "at");
+            let is_dated = has(value, "now") && has(item, "at") && op.invoke.is_timed();
             let effect = Effect {
                 service,
                 at: if has(item, "at") { at } else { now }.saturating_sub(offset),

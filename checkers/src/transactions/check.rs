@@ -22,6 +22,7 @@ use std::collections::BTreeSet;
 
 const UNLESS_DIRTY: &str = "The history shows this anomaly, unless it has dirty reads. To rule out \
                             both, add --anomaly G1a --anomaly G1b.";
+const BY_RULES: &str = "valid by Elle's rules; to search all orders, check the run with --model";
 
 impl Workload {
     /// Guesses the workload from the operations: lists if anything was appended or read as a
@@ -57,12 +58,29 @@ pub fn check_until(
     let check = |options: &Options| {
         try_check(history, options, &Stop::when(stop)).unwrap_or_else(CheckerReport::unknown)
     };
+    if options.if_order_unknown == IfOrderUnknown::Refute {
+        return refute(history, options, stop);
+    }
     let mut report = check(options);
     if options.everything && options.if_order_unknown == IfOrderUnknown::Search {
         let has_deletes = !options.deletes_always_write && parse::may_delete(history);
         doubt_models(&mut report, options, has_deletes, check);
     }
     report
+}
+
+/// Applies the rules for keys. If registers pass, a brief search decides, unless it gives up.
+fn refute(history: &History, options: &Options, stop: &(dyn Fn() -> bool + Sync)) -> CheckerReport {
+    let mut options = Options { if_order_unknown: IfOrderUnknown::Pass, ..options.clone() };
+    let mut by_rules = check_until(history, &options, stop);
+    if by_rules.valid == Valid::False || options.workload != Some(Workload::Register) {
+        return by_rules;
+    }
+    (options.if_order_unknown, options.choices) = (IfOrderUnknown::Search, 0);
+    options.steps = options.steps.min(STEPS_OTHERS);
+    let searched = check_until(history, &options, stop);
+    by_rules.why.get_or_insert_with(|| BY_RULES.to_owned());
+    if searched.valid == Valid::Unknown { by_rules } else { searched }
 }
 
 /// Leaves those models undecided whose violations are not certain. Deletes that found no row may

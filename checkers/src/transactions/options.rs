@@ -59,6 +59,8 @@ pub struct Options {
     pub transaction_order: Option<String>,
     /// For registers: the verdict if the order of versions remains open.
     pub if_order_unknown: IfOrderUnknown,
+    /// The number of choices that the search for this order may take if a brief one gives up.
+    pub choices: u64,
     /// For rows: whether a delete is known to write even if it finds no row.
     pub deletes_always_write: bool,
     /// Whether to search for cycles through sessions and real time even if none of the requested
@@ -81,6 +83,7 @@ impl Default for Options {
             keys: KeyRules::default(),
             transaction_order: None,
             if_order_unknown: IfOrderUnknown::Pass,
+            choices: super::serial::Options::default().steps,
             deletes_always_write: false,
             everything: true,
             real_time: true,
@@ -99,6 +102,8 @@ pub enum IfOrderUnknown {
     Leave,
     /// The checkers of [`isolation`](super::isolation) search for an order of versions.
     Search,
+    /// Like `Search`, but brief, and like `Pass` if it gives up. Only for exact models.
+    Refute,
 }
 
 /// The error for a history with both lists and registers or rows.

@@ -127,8 +127,13 @@ impl Report<'_, '_> {
         let how = (self.workload == Workload::Register).then_some(self.options.if_order_unknown);
         match how {
             Some(IfOrderUnknown::Search) => {
-                let real_time = self.options.real_time;
-                anomalies.extend(holds.search(self.table, &requested, real_time, true, self.stop));
+                anomalies.extend(holds.search(
+                    self.table,
+                    &requested,
+                    self.options,
+                    true,
+                    self.stop,
+                ));
                 let whole = self.doubt_other_orders(&mut holds, open.is_none());
                 anomalies.extend(self.decide_open(&mut holds, &requested, whole));
                 if open.is_some() {
@@ -161,7 +166,7 @@ impl Report<'_, '_> {
         match how {
             Some(IfOrderUnknown::Pass) => holds.only_implied_by(&requested),
             Some(IfOrderUnknown::Leave) => holds.only_implied_by(&[]),
-            Some(IfOrderUnknown::Search) | None => {}
+            _ => {}
         }
         let (valid, why) = match anomalies.first() {
             Some(first) => (Valid::False, Some(first.explanation.clone())),
@@ -276,8 +281,7 @@ impl Report<'_, '_> {
         if !holds.open.is_empty() {
             if self.workload == Workload::ClosedPredicate {
                 let rows = closed_predicate::as_registers(table);
-                let real_time = self.options.real_time;
-                by_registers = holds.search(&rows, &wanted, real_time, false, stop);
+                by_registers = holds.search(&rows, &wanted, self.options, false, stop);
             }
             // A serial order is often easier to find, and proves the weaker models.
             let serial = [Model::StrictSerializable, Model::Serializable].into_iter();

@@ -11,6 +11,7 @@ use super::cycles::Cycle;
 use super::graph::DependencyKind;
 use super::isolation;
 use super::kind::{AnomalyKind, KindSet};
+use super::options::Options;
 use super::registers::ReadsFrom;
 use super::serial;
 use super::stop::Stop;
@@ -133,14 +134,14 @@ impl ModelVerdicts {
         &mut self,
         table: &Table,
         requested: &[Model],
-        real_time: bool,
+        &Options { real_time, choices, .. }: &Options,
         whole: bool,
         stop: &Stop<'_>,
     ) -> Vec<Anomaly> {
         let implies = if whole { Model::implies_by_key } else { Model::implies };
         let registers = ReadsFrom::new(table);
         let stopped = || stop.now();
-        let full = serial::Options { stop: Some(&stopped), ..serial::Options::default() };
+        let full = serial::Options { stop: Some(&stopped), steps: choices };
         let brief = serial::Options { steps: STEPS_BRIEF + 4 * table.len() as u64, ..full };
         let mut against = Vec::new();
         for flaw in registers.flaws(true) {
@@ -164,6 +165,7 @@ impl ModelVerdicts {
                 let is_requested = requested.iter().any(|requested| implies(*requested, model));
                 if !(is_needed && self.leaves_open(model) && (whole || is_requested))
                     || (isolation::needs_real_time(model) && !real_time)
+                    || options.steps == 0
                     || stop.now()
                 {
                     return false;

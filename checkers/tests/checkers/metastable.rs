@@ -202,6 +202,13 @@ fn a_failure_may_be_an_answer() {
 }
 
 #[test]
+fn a_fault_is_not_blamed_for_an_earlier_collapse() {
+    for (faults, valid) in [("5:kill 6:start", Valid::False), ("6:kill 7:start", Valid::Unknown)] {
+        assert_eq!(check(&history(&load(&[(20, (20, 0))]), faults)).valid, valid, "{faults}");
+    }
+}
+
+#[test]
 fn a_quiet_setup_does_not_lower_the_usual_goodput() {
     let seconds = load(&[(60, (0, 0)), (10, (20, 20)), (16, (20, 4))]);
     assert_eq!(check(&history(&seconds, "74:kill 75:start")).valid, Valid::False);
@@ -219,6 +226,8 @@ fn oracle(seconds: &[(u64, u64)], begin: usize, end: usize) -> Valid {
     let is_down = |(load, goodput)| 2 * load * length >= 3 * offered && goodput * length < answered;
     if sum(last).1 * length >= 5 * answered {
         Valid::True
+    } else if sum(&seconds[begin - 2..begin]).1 * length < answered {
+        Valid::Unknown
     } else if 2 * sum(last).0 * length <= 23 * offered && last.chunks(2).map(sum).all(is_down) {
         Valid::False
     } else {
@@ -234,8 +243,10 @@ fn the_checker_agrees_with_the_oracle() {
         let (begin, length) = (rng.random_range(2..6), rng.random_range(20..26));
         let end = begin + rng.random_range(0..3);
         let (load, goodput) = (rng.random_range(15..25), rng.random_range(6..12));
+        let (early, goodput_then) = (rng.random_range(0..3), rng.random_range(0..18));
         let second = |at| {
-            let (load, goodput) = if at < begin { (20, 18) } else { (load, goodput) };
+            let before = (20, if at + early < begin { 18 } else { goodput_then });
+            let (load, goodput) = if at < begin { before } else { (load, goodput) };
             (load + rng.random_range(0..3), goodput + rng.random_range(0..3))
         };
         let seconds: Vec<(u64, u64)> = (0..length).map(second).collect();

@@ -127,9 +127,9 @@ fn isolated(models: Vec<Model>) -> Options {
     let linearizable = implies(Model::StrongSnapshotIsolation);
     let reads_before_writes = implies(Model::ReadCommitted);
     let keys = KeyRules { sequential, linearizable, reads_before_writes };
-    // Only the search considers a second read of a key. Snapshots require that it equals the first.
-    let searches = reads_before_writes && !implies(Model::SnapshotIsolation);
-    let if_order_unknown = if searches { IfOrderUnknown::Search } else { IfOrderUnknown::Pass };
+    // The rules alone cannot show that a model holds unless anomalies define it.
+    let is_exact = models.iter().all(|model| model.is_exact());
+    let if_order_unknown = if is_exact { IfOrderUnknown::Refute } else { IfOrderUnknown::Search };
     let models = if implies(Model::StrictSerializable) { Vec::new() } else { models };
     Options { models, keys, if_order_unknown, ..Options::default() }
 }

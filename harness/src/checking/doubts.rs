@@ -294,23 +294,32 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let reordered_attempts = excerpt.and_then(|(history, _)| history.with_earlier_attempts());
     let mut all = Vec::from_iter(after_writes);
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
-    all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
     let without_clears = (!is_serial(claims)).then(|| history.without_open_clears()).flatten();
-    all.extend(and_earlier(without_clears, ambiguity::CLEARS));
-    let mut reordered_results = Vec::new();
-    for (reading, why) in ambiguity::other_results(history) {
-        reordered_results.extend(and_earlier(reorder(&reading).map(|it| it.0), &why));
+    let cleared = without_clears.map(|it| (it, ambiguity::CLEARS.to_owned()));
+    // Each doubt may excuse another violation, so they are also combined.
+    let mut combined = Vec::new();
+    for (reading, why) in cleared.into_iter().chain(ambiguity::other_results(history)) {
+        let (reordered, of_order) = reorder(&reading).unzip();
+        let excerpt = reordered.as_ref().filter(|_| history.lacks_beginning());
+        let attempts = [Some(&reading), excerpt].map(|it| it?.with_earlier_attempts());
+        // Only this reason shows that the order of each client is lost.
+        combined.extend(and_earlier(
+            reordered,
+            of_order.as_ref().filter(|it| *it == TIES).unwrap_or(&why),
+        ));
+        combined.extend(attempts.into_iter().flat_map(|it| and_earlier(it, &why)));
         all.extend(and_earlier(Some(reading), &why));
     }
     // Without arguments or keys, nothing is known to have happened.
     let unclear = ambiguity::unclear(history, is_monotonic).or_else(|| unclear_update(history));
     all.extend(unclear.map(|why| (History::default(), why)));
-    all.extend(reordered.into_iter().chain(both).chain(reordered_results));
+    all.extend(reordered.into_iter().chain(both).chain(combined));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
     all.extend(initial_item(history, &claims.objects));
-    if let Some(rest) = history.without_cut_line() {
+    let rests = [(history.without_assumed_refusals(), REFUSALS), (history.without_cut_line(), CUT)];
+    for (rest, why) in rests.into_iter().filter_map(|(rest, why)| Some((rest?, why))) {
         let others = readings(&rest, claims);
-        all.extend([(rest, CUT.to_owned())].into_iter().chain(others));
+        all.extend([(rest, why.to_owned())].into_iter().chain(others));
     }
     all
 }
@@ -367,9 +376,11 @@ fn unclear_update(history: &History) -> Option<String> {
 
 /// Returns the history in another order that its times allow, with the reason.
 pub(super) fn reorder(history: &History) -> Option<(History, String)> {
-    let tied = history.with_ties_overlapping().map(|history| (history, TIES.to_owned()));
-    let why = || if history.hides_order() { super::NO_TIME } else { TIMES };
-    tied.or_else(|| Some((history.in_order_of_times()?, why().to_owned())))
+    let Some(timed) = history.in_order_of_times() else {
+        return Some((history.with_ties_overlapping()?, TIES.to_owned()));
+    };
+    let why = if history.hides_order() { super::NO_TIME } else { TIMES };
+    Some((timed.with_ties_overlapping().unwrap_or(timed), why.to_owned()))
 }
 
 /// Returns the history of sets or lists with its initial number as their only item.

@@ -26,10 +26,18 @@ const STEPS: u64 = 1 << 18;
 const FORGET_AFTER: u32 = 240;
 /// The maximum number of events that wait for the next check, and of those that are kept after it.
 const EVENTS_MAX: usize = 1 << 19;
+/// The minimum number of events between two checks without a thread.
+const BATCH_MIN: usize = 1 << 10;
 
 /// The check of a growing history. Its thread ends when this is dropped.
 #[derive(Debug)]
-pub struct LiveCheck(Arc<Mutex<Shared>>);
+pub struct LiveCheck {
+    shared: Arc<Mutex<Shared>>,
+    /// The state of a check that has no thread.
+    inline: Option<(ModelKind, Keys)>,
+}
+
+type Keys = BTreeMap<Option<Value>, Key>;
 
 /// What the check shares with its thread. A channel would wake the thread for each event.
 #[derive(Debug, Default)]
@@ -50,12 +58,23 @@ impl LiveCheck {
         let shared = Arc::default();
         let weak = Arc::downgrade(&shared);
         thread::spawn(move || follow(kind, &weak));
-        LiveCheck(shared)
+        LiveCheck { shared, inline: None }
+    }
+
+    /// Returns a check without a thread, which finds a violation at the same event in every run.
+    pub fn repeatable(kind: ModelKind) -> LiveCheck {
+        LiveCheck { shared: Arc::default(), inline: Some((kind, Keys::new())) }
     }
 
     /// Adds the next event.
-    pub fn push(&self, event: &Event) {
-        let mut shared = locked(&self.0);
+    pub fn push(&mut self, event: &Event) {
+        // The batches grow, because a key is checked from its beginning each time.
+        if let Some((kind, keys)) = &mut self.inline
+            && locked(&self.shared).waiting.len() >= BATCH_MIN.max(event.index.0 as usize / 8)
+        {
+            check(*kind, keys, &self.shared);
+        }
+        let mut shared = locked(&self.shared);
         shared.is_behind |= shared.waiting.len() >= EVENTS_MAX;
         if !shared.is_behind && shared.violation.is_none() {
             shared.waiting.push(event.clone());
@@ -64,12 +83,12 @@ impl LiveCheck {
 
     /// Checks whether a violation was found so far.
     pub fn is_violated(&self) -> bool {
-        locked(&self.0).violation.is_some()
+        locked(&self.shared).violation.is_some()
     }
 
     /// Describes the state of the check in a few words.
     pub fn describe(&self) -> String {
-        let shared = locked(&self.0);
+        let shared = locked(&self.shared);
         match &shared.violation {
             Some(words) => words.clone(),
             None if shared.is_behind => "too fast to check before the end".into(),
@@ -90,31 +109,36 @@ struct Key {
 }
 
 fn follow(kind: ModelKind, shared: &Weak<Mutex<Shared>>) {
-    let mut keys: BTreeMap<Option<Value>, Key> = BTreeMap::new();
-    let mut pause = CHECK_EVERY;
+    let (mut keys, mut pause) = (Keys::new(), CHECK_EVERY);
     loop {
         thread::sleep(pause);
-        let Some(shared) = shared.upgrade() else { return };
-        let waiting = std::mem::take(&mut locked(&shared).waiting);
-        for event in waiting {
-            record(event, &mut keys);
-        }
+        let Some(shared) = shared.upgrade().filter(|it| locked(it).violation.is_none()) else {
+            return;
+        };
         let began = Instant::now();
-        for (name, key) in &mut keys {
-            if key.is_violated(kind) {
-                let place = name.as_ref().map_or_else(String::new, |it| format!(" on key {it}"));
-                locked(&shared).violation = Some(format!("VIOLATION{place}"));
-                return;
-            }
-        }
-        locked(&shared).has_undecided |= keys.values().any(|key| key.undecided);
-        forget(&mut keys, EVENTS_MAX);
+        check(kind, &mut keys, &shared);
         pause = CHECK_EVERY.max(began.elapsed());
     }
 }
 
+/// Adds the waiting events to their keys, and checks those.
+fn check(kind: ModelKind, keys: &mut Keys, shared: &Mutex<Shared>) {
+    let waiting = std::mem::take(&mut locked(shared).waiting);
+    for event in waiting {
+        record(event, keys);
+    }
+    if let Some(name) =
+        keys.iter_mut().find_map(|(name, key)| key.is_violated(kind).then_some(name))
+    {
+        let place = name.as_ref().map_or_else(String::new, |it| format!(" on key {it}"));
+        locked(shared).violation = Some(format!("VIOLATION{place}"));
+    }
+    locked(shared).has_undecided |= keys.values().any(|key| key.undecided);
+    forget(keys, EVENTS_MAX);
+}
+
 /// Forgets the keys that have been idle for the longest time, so that at most `most` events remain.
-fn forget(keys: &mut BTreeMap<Option<Value>, Key>, most: usize) {
+fn forget(keys: &mut Keys, most: usize) {
     let mut known: Vec<&mut Key> = keys.values_mut().filter(|key| !key.events.is_empty()).collect();
     known.sort_by_key(|key| key.idle);
     let mut count = 0;
@@ -127,7 +151,7 @@ fn forget(keys: &mut BTreeMap<Option<Value>, Key>, most: usize) {
 }
 
 /// Adds an event to its key. In a run, completions have the key of their invocation.
-fn record(event: Event, keys: &mut BTreeMap<Option<Value>, Key>) {
+fn record(event: Event, keys: &mut Keys) {
     if event.process == Process::Nemesis {
         return;
     }
@@ -205,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_violation_is_reported_before_the_history_ends() {
-        let watch = LiveCheck::new(ModelKind::Register);
+        let mut watch = LiveCheck::new(ModelKind::Register);
         history([2, 1]).events().iter().for_each(|event| watch.push(&event.to_event()));
         while !watch.is_violated() {
             thread::sleep(Duration::from_millis(5));

@@ -31,6 +31,8 @@ use std::time::Duration;
 /// Workload options that need a feature which a client may lack, and would then seem to violate.
 const FEATURES: [&str; 8] =
     ["dead-letters", "long", "progress", "subscribe", "txn", "type", "versions", "views"];
+const TWO_SECRETS: &str = "an option with the name of a password has different values, but \
+                           $QUORATE_PASSWORD has only one: rename it, or set it in each target file";
 
 /// Show which consistency models histories or databases satisfy.
 #[derive(clap::Args, Debug)]
@@ -247,7 +249,9 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         }
         let shared = first.as_ref().filter(|_| own > 0).map(|it| plans::Nodes::Count(it.1));
         run_options.nodes = args.options.nodes.clone().or(shared);
+        let before = revealed_options(&plans);
         let (plan, file) = plan(configuration, run_options.clone(), args.sim)?;
+        ensure!(revealed_options(&plans) == before, usage_error(TWO_SECRETS));
         run_options.seed = Some(plan.seed.0);
         run_options.nemesis_min = Some(plan.nemesis_min);
         run_options.workload = Some(plan.workload.clone());
@@ -268,6 +272,12 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         plan.workload_options = all.iter().cloned().chain(plan.workload_options.clone()).collect();
     }
     plans.into_iter().map(|(plan, file)| Run::new(plan, file)).collect()
+}
+
+/// Returns the values of all target options, with their passwords.
+fn revealed_options(plans: &[(Plan, Option<TargetFile>)]) -> Vec<String> {
+    let options = plans.iter().flat_map(|(plan, _)| &plan.target_options);
+    options.map(|(name, value)| secret::reveal_option(name, value)).collect()
 }
 
 /// Runs all targets, each with and without faults. The first run generates the operations, and

@@ -7,7 +7,6 @@ use crate::hunt::parameters::FixedParameters;
 use crate::hunt::shard::{self, Findings, Record, Shard};
 use crate::hunt::shrink::{self, ShrunkRun, Size};
 use crate::hunt::{self, FailedRun, Options, Strategy, Tally};
-use crate::outln;
 use crate::plan::nemesis::FaultKind;
 use crate::plan::{catalog, command, duration};
 use crate::run::results::{self, file};
@@ -17,6 +16,7 @@ use crate::terminal::out::{self, Style};
 use crate::terminal::progress::Progress;
 use crate::terminal::summary;
 use crate::text;
+use crate::{errln, outln};
 use anyhow::{Context, Result, ensure};
 use quorate_checkers::verdict::Valid;
 use serde_json::{Value, json};
@@ -163,7 +163,9 @@ fn simulate(args: &Args, options: &Options) -> Result<Findings> {
 /// Saves and shrinks the failures, unless a merge will do that, and prints the results.
 fn report(args: &Args, findings: &Findings, record: Option<&Record>) -> Result<ExitCode> {
     let part = record.map(|record| record.part).filter(|part| *part != Shard::WHOLE);
-    let saved = if part.is_some() { Vec::new() } else { save_failures(args, &findings.tally)? };
+    let saved = if part.is_some() { Ok(Vec::new()) } else { save_failures(args, &findings.tally) };
+    // The commands of the failures are enough to repeat them, and the hunt may have taken hours.
+    let saved = saved.inspect_err(|error| errln!("quorate: {error:#}")).unwrap_or_default();
     match args.output.format {
         Format::Json => out::json(&as_json(findings, &saved, record))?,
         Format::Text => {
@@ -327,7 +329,7 @@ fn print(Findings { tally, took, incomplete }: &Findings, saved: &[SavedFailure]
             tally.starved
         );
         outln!("{}", summary::wrap(why, 4));
-        outln!("{}", style.dim(&summary::wrap(command, 4)));
+        outln!("    {}", style.dim(command));
     }
     if let Some((_, why)) = tally.first_untested.as_ref().filter(|_| tally.failures.is_empty()) {
         let runs = text::count((tally.runs - tally.valid - tally.undecided) as usize, "run");
@@ -369,7 +371,7 @@ fn print_failures(tally: &Tally, style: Style) {
             description = format!("{description}: {}", failure.anomaly_types.join(", "));
         }
         outln!("  {:>6} {seconds:>5.1} s  {description}", plan.seed.0);
-        outln!("{}", style.dim(&summary::wrap(&plan.command, 10)));
+        outln!("          {}", style.dim(&plan.command));
     }
     if let Some(more @ 1..) = tally.failures.len().checked_sub(LISTED_MAX) {
         outln!("  and {more} more");

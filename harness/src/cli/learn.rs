@@ -128,8 +128,10 @@ fn check_answers(args: &Args, exercise: &Exercise, run: &Path) -> Result<Vec<Fee
     }
     if let Some(event) = args.proof {
         let history = load::load_run(run)?.history;
-        let end = history.op_at(OpIndex(event)).and_then(|op| op.end());
-        answers.push(answer::check_proof(&read()?, event, end.map_or(event, |end| end.0)));
+        let op = history.op_at(OpIndex(event));
+        let other =
+            op.and_then(|op| op.end().filter(|end| end.0 != event).or(Some(op.invoke.index)));
+        answers.push(answer::check_proof(&read()?, event, other.map_or(event, |it| it.0)));
     }
     if let Some(letter) = args.defect {
         let last = char::from(b'a' + exercise.wrong.len() as u8);

@@ -36,11 +36,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         machine::prepare(&runs)?;
         let mut tally = Tally::new();
         for (path, run) in paths.iter().zip(runs).take_while(|_| !interrupt::is_requested()) {
-            let done = match args.output.run(run) {
-                // The earlier runs still count.
-                Err(_) if interrupt::is_requested() => break,
-                done => done?,
-            };
+            let Some(done) = tally.accept(args.output.run(run), results)? else { break };
             let name = path.display().to_string();
             tally.add(&name, &done, args.output.format);
             results.add(&name, &done.plan, &done);

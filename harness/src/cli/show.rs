@@ -4,14 +4,16 @@ use super::input::Input;
 use super::{Format, usage_error};
 use crate::checking;
 use crate::checking::load;
-use crate::outln;
 use crate::run::results;
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
 use crate::text;
+use crate::{errln, outln};
 use anyhow::{Result, ensure};
+use quorate_checkers::ambiguity::change_of_other_keys;
 use quorate_checkers::history::{EventType, EventView, History, OpIndex, jsonl};
 use quorate_checkers::value::Value;
+use quorate_checkers::verdict::Anomaly;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -120,7 +122,13 @@ fn key<'a>(history: &'a History, event: EventView<'a>) -> Option<&'a Value> {
 fn print_events(args: &Args, history: &History, events: &[EventView<'_>]) -> Result<()> {
     let (format, picture) = (args.format, args.around.is_some());
     let whole_key = !picture && [&args.process, &args.f, &args.kind] == [&None; 3];
-    let mut first = history.first_of_selection(events, whole_key);
+    let selected = Anomaly::of("", "", String::new(), events.iter().map(|it| it.index).collect());
+    let has_key = whole_key && args.key.is_some() && format == Format::Json;
+    let doubt = has_key.then(|| change_of_other_keys(history)(&selected)).flatten();
+    if let Some(why) = &doubt {
+        errln!("warning: a check of this key alone may be wrong: {why}");
+    }
+    let mut first = history.first_of_selection(events, whole_key && doubt.is_none());
     for event in events {
         match format {
             Format::Json => {

@@ -30,7 +30,7 @@ pub struct Args {
     #[arg(long, value_name = "CONDITIONS", value_enum, default_value = "ideal")]
     conditions: ConditionsChoice,
     /// Print the run event by event (best for a run that was shrunk)
-    #[arg(long)]
+    #[arg(long, conflicts_with = "fail_fast")]
     events: bool,
     /// Shrink the run if it fails; writes minimal.plan.json and events.txt to its folder
     #[arg(long)]

@@ -66,11 +66,11 @@ pub(crate) fn check_anomaly(exercise: &Exercise, verdict: &StoredVerdict, name: 
     Feedback { question: Question::Broken, right, why }
 }
 
-/// Checks the number of an event against the anomalies of the current run. Reports name an
-/// operation by its invocation, but an anomaly may name only its `end`.
-pub(crate) fn check_proof(verdict: &StoredVerdict, event: u32, end: u32) -> Feedback {
+/// Checks the number of an event against the anomalies of the current run. An anomaly may name only
+/// the `other` event of its operation.
+pub(crate) fn check_proof(verdict: &StoredVerdict, event: u32, other: u32) -> Feedback {
     let anomaly =
-        verdict.anomalies.iter().find(|it| it.ops.contains(&event) || it.ops.contains(&end));
+        verdict.anomalies.iter().find(|it| it.ops.contains(&event) || it.ops.contains(&other));
     let why = match anomaly {
         Some(anomaly) => anomaly.explanation.clone(),
         None => format!(

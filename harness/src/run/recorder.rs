@@ -66,7 +66,7 @@ impl Recorder {
             (_, EventType::Fail) => self.counts.fail += 1,
             (_, EventType::Info) => self.counts.info += 1,
         }
-        if let Some(check) = &self.check {
+        if let Some(check) = &mut self.check {
             check.push(&event);
         }
         Ok(event)

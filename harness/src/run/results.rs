@@ -204,7 +204,8 @@ fn point_latest(results: &Path, folder: &Path) -> Result<()> {
     let _ = fs::remove_file(&draft);
     std::os::unix::fs::symlink(target, &draft)
         .and_then(|()| fs::rename(&draft, &link))
-        .with_context(|| format!("cannot make {} a link to the new run", link.display()))
+        .inspect_err(|_| drop(fs::remove_file(&draft)))
+        .map_err(|it| file_error(it, format!("cannot make {} a link to the run", link.display())))
 }
 
 /// If the run that `latest` points to was deleted, points it to the newest run, or removes it.

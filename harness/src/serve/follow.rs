@@ -179,7 +179,7 @@ impl Follower {
             state.chart.at(time, before).fault |= fault;
             return;
         }
-        if let Some(latest) = &self.watch {
+        if let Some(latest) = &mut self.watch {
             latest.push(event);
         }
         if event.kind == EventType::Invoke {

@@ -59,11 +59,7 @@ pub fn report<T>(
     }
     let ended = command(&mut results);
     if let Err(error) = &ended {
-        let error = crate::secret::hide_words(&format!("{error:#}"));
-        results
-            .summary
-            .push(format!("### Quorate could not run the test\n\n{}", block("", &error)));
-        results.suites.push(suite("quorate", 0.0, &[unloaded(&error)]));
+        results.fail(error);
     }
     let written = junit.map_or(Ok(()), |path| write_junit(path, &results.suites));
     let written = written.and_then(|()| append_summary(&results.summary.concat()));
@@ -71,6 +67,14 @@ pub fn report<T>(
 }
 
 impl Results {
+    /// Adds the error that prevented a run. Returns its text, without passwords.
+    pub fn fail(&mut self, error: &anyhow::Error) -> String {
+        let error = crate::secret::hide_words(&format!("{error:#}"));
+        self.summary.push(format!("### Quorate could not run the test\n\n{}", block("", &error)));
+        self.suites.push(suite("quorate", 0.0, &[unloaded(&error)]));
+        error
+    }
+
     /// Adds the results of a run.
     pub fn add(&mut self, name: &str, plan: &Plan, done: &FinishedRun) {
         let describe = |anomaly: &Anomaly| {

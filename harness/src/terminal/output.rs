@@ -27,9 +27,13 @@ pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> R
     };
     let path = match fs::metadata(path) {
         // Keep a link to a file, and replace the file behind it.
-        Ok(data) if data.is_file() => path.canonicalize().map_err(cannot)?,
+        Ok(data) if data.is_file() && path != Path::new("/dev/stderr") => {
+            path.canonicalize().map_err(cannot)?
+        }
         Err(_) if !path.is_symlink() => path.to_path_buf(),
-        _ => return fill(fs::File::create(path).map_err(cannot)?),
+        _ => {
+            return fill(fs::File::options().create(true).append(true).open(path).map_err(cannot)?);
+        }
     };
     let (draft, file) = results::draft_beside(&path).map_err(cannot)?;
     let written = fill(file).and_then(|()| replace(&draft, &path).map_err(cannot));

@@ -252,8 +252,7 @@ impl World for Processes {
     fn check_reach(&self) -> anyhow::Result<()> {
         anyhow::ensure!(!self.threads.was_suspended(), StartError::Suspended);
         let NodeKind::External(deployment) = &self.nodes else { return Ok(()) };
-        let Some(fleet) = deployment.fleet() else { return Ok(()) };
-        fleet.check_reach(|node| deployment.is_down(node))
+        deployment.check_reach()
     }
 
     fn stop(mut self: Box<Self>) -> Remains {

@@ -222,11 +222,22 @@ async fn check_case(server: &Server, case: &Case) {
     }
 }
 
+/// A node may not have received the add yet, and the element then stays.
+async fn check_removes(server: &Server) {
+    let mut bench = Bench::new(&server.url(server.port), READY_MAX, "set");
+    for (f, expected) in [("remove", "fail"), ("add", "5"), ("remove", "5"), ("remove", "fail")] {
+        assert_eq!(result(&bench.run((f, "5"), usize::MAX).await), expected, "{f}");
+    }
+}
+
 fn check(server: &str, cases: &[Case]) {
     let Some(server) = Server::start(server, 0) else { return };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     for case in cases {
         runtime.block_on(check_case(&server, case));
+    }
+    if ["postgres", "mariadb", "redis"].contains(&server.name) {
+        runtime.block_on(check_removes(&server));
     }
     // Not a test of its own, because this server is slow to start.
     if server.name == "rabbitmq" {

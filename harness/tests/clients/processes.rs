@@ -94,6 +94,27 @@ fn debug_output_is_no_outage() {
     assert_eq!(code, Some(2), "{stderr}");
 }
 
+/// If the harmless operation fails too, the database is the reason why the client exits.
+#[test]
+fn a_client_that_crashes_is_no_outage() {
+    for (is_served, expected) in [("true", 2), ("[ ! -e down ]", 1)] {
+        let client = format!(
+            r#"{is_served} && read -r first || exit; echo '{{"type":"ok","value":null}}'
+            read -r second; : > down"#
+        );
+        let (_folder, code, stderr) = run_with(&client, "recovery = 1", "-t 300ms -c 1");
+        assert_eq!(code, Some(expected), "{stderr}");
+    }
+}
+
+#[test]
+fn a_script_that_is_removed_is_no_outage() {
+    let client = r#"read -r first; echo '{"type":"ok","value":null}'; read -r next && rm "$0""#;
+    let (folder, code, stderr) = run_with(client, "recovery = 1", "-t 300ms -c 1");
+    let verdict = fs::read_to_string(folder.path().join("results/latest/verdict.json")).unwrap();
+    assert!(code == Some(2) && verdict.contains("client.sh was removed"), "{verdict} {stderr}");
+}
+
 /// Each process serves one operation and then refuses everything, as if it had stayed connected to
 /// a node that no longer leads.
 #[test]
@@ -440,4 +461,53 @@ fn passwords_that_nodes_and_clients_print_are_masked() {
     for text in logs.into_iter().chain(["history.jsonl"]).map(read).chain([stderr]) {
         assert!(text.contains("$QUORATE_PASSWORD") && !text.contains("s3cret"), "{text}");
     }
+}
+
+#[test]
+fn a_password_in_a_query_ends_only_at_the_next_parameter() {
+    for password in ["a,b", "a;b", "a'b"] {
+        let shown = secret::hide(&format!("http://h/?token={password}&x=1"));
+        assert_eq!(shown, "http://h/?token=$QUORATE_PASSWORD&x=1");
+        assert_eq!(secret::hide(&shown), shown);
+        let line = r#"client = "http://h/?token=*""#;
+        assert_eq!(secret::hide(&line.replace('*', password)), line.replace('*', secret::MARK));
+    }
+}
+
+#[test]
+fn compared_targets_cannot_differ_in_a_password() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("a.toml"), "client = 'c {token}'\noptions.token = 'on'").unwrap();
+    for (second, is_refused) in [("off", true), ("on", false)] {
+        let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        quorate.args(["compare", "--targets", &format!("a.toml:token=on,a.toml:token={second}")]);
+        let ran = quorate.current_dir(&folder).output().unwrap();
+        let stderr = String::from_utf8_lossy(&ran.stderr);
+        assert_eq!(stderr.contains("has different values"), is_refused, "{stderr}");
+    }
+}
+
+#[test]
+fn an_error_in_a_later_run_does_not_hide_a_violation() {
+    let client = r#"[ ! -e used ] || exit 127
+        while read -r next; do : > used; echo '{"type":"ok","value":-1}'; done"#;
+    let (_folder, code, stderr) = run_with(client, "", "-t 300ms -c 1 --repeat 2 --all");
+    assert!(code == Some(1) && stderr.contains("does not work"), "{code:?} {stderr}");
+}
+
+#[test]
+fn the_port_of_a_node_may_contain_its_number() {
+    let lines = "start = 'exec python3 -m http.server -b {ip} 3170{number}'\nready_timeout = 20
+        node.n1.client = 'exec sh client.sh {ip}:3170{number}'";
+    let (_folder, _, stderr) = run_with(ALWAYS_OK, lines, "-n 1 -t 100ms --nemesis none");
+    assert!(stderr.contains("1 node ready"), "{stderr}");
+}
+
+#[test]
+fn a_url_cannot_run_the_workloads_of_maelstrom() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("a.toml"), "client = 'http://h'\npromises.g-set = 'set'").unwrap();
+    let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let ran = quorate.args(["run", "a.toml"]).current_dir(&folder).output().unwrap();
+    assert!(String::from_utf8_lossy(&ran.stderr).contains("needs a client command"), "{ran:?}");
 }

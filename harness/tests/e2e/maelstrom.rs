@@ -241,6 +241,13 @@ fn the_answer_to_a_commit_is_checked() {
 }
 
 #[test]
+fn a_node_that_never_commits_is_not_valid() {
+    let change = [r#""commit_offsets_ok""#, r#""error", "code": 11"#];
+    let ran = run_changed("kafka", change, "");
+    assert!(ran.expect(1).stdout.contains("did not answer"), "{}", ran.stdout);
+}
+
+#[test]
 fn a_cas_must_not_create_its_key() {
     let change = [", body,", ", dict(body, create_if_not_exists=True),"];
     run_changed("lin-kv", change, "--concurrency 40").expect(1);

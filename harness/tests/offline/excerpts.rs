@@ -76,3 +76,21 @@ fn no_excerpt_of_a_correct_run_is_invalid() {
         assert!(checked > EXCERPTS / 2, "{run}: only {checked} excerpts were checked");
     }
 }
+
+#[test]
+fn a_key_is_not_complete_without_the_writes_of_several_keys() {
+    let folder = tempfile::tempdir().unwrap();
+    for (other, code) in [(r#"["a","b"]"#, 2), (r#""a""#, 1)] {
+        let ops = [("write", r#""b""#, "2"), ("write", other, "[3,4]"), ("read", r#""b""#, "4")];
+        let lines = ops.iter().flat_map(|(f, key, value)| {
+            ["invoke", "ok"].map(|kind| {
+                format!(r#"{{"process":0,"type":"{kind}","f":"{f}","key":{key},"value":{value}}}"#)
+            })
+        });
+        fs::write(folder.path().join("all.jsonl"), lines.collect::<Vec<_>>().join("\n")).unwrap();
+        let part = quorate(folder.path(), &["show", "all.jsonl", "--key", "b", "--format", "json"]);
+        assert_eq!(String::from_utf8_lossy(&part.stderr).contains("may be wrong"), code == 2);
+        fs::write(folder.path().join("part.jsonl"), part.stdout).unwrap();
+        expect(&quorate(folder.path(), &["check", "part.jsonl"]), code);
+    }
+}

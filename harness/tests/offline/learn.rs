@@ -27,11 +27,14 @@ fn solve(folder: &Path, exercise: &Exercise) {
     let shows = found.as_array().unwrap().iter().any(|kind| *kind == exercise.anomaly);
     assert_eq!(shows, exercise.anomaly != NONE, "{name} shows {found}");
     if shows {
-        // The report lists the invocation.
+        // The report lists the invocation, but the completion counts too.
         let event = OpIndex(verdict["anomalies"][0]["ops"][0].as_u64().unwrap() as u32);
         let history = quorate::checking::load::load_run(&run).unwrap().history;
-        let proof = history.op_at(event).map_or(event, |op| op.invoke.index).to_string();
-        assert_eq!(answer(folder, name, &["--proof", &proof]).0, 0, "{name}: event {proof}");
+        let op = history.op_at(event);
+        for proof in [op.map(|op| op.invoke.index), op.and_then(|op| op.end())] {
+            let proof = proof.unwrap_or(event).to_string();
+            assert_eq!(answer(folder, name, &["--proof", &proof]).0, 0, "{name}: event {proof}");
+        }
     }
     let right = exercise.choices().iter().position(|(_, why_not)| why_not.is_none()).unwrap();
     for letter in 0..exercise.choices().len() {

@@ -231,6 +231,35 @@ fn a_run_that_is_shrunk_without_a_script_needs_no_faults() {
 }
 
 #[test]
+fn a_simulation_that_fails_fast_ends_at_the_same_event() {
+    let bench = tempfile::tempdir().unwrap();
+    let history = |options: &str| {
+        let sim = format!("sim raft-kv --bug follower-read --seed 1 -t 10 -q{options}");
+        expect(&quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>()), 1);
+        file(bench.path(), "results", "history.jsonl")
+    };
+    let (short, whole) = (history(" --fail-fast"), history(""));
+    assert!(short == history(" --fail-fast") && short.len() < whole.len() / 2);
+}
+
+#[test]
+fn a_folder_in_the_place_of_the_latest_run_is_an_error_of_the_user() {
+    let bench = tempfile::tempdir().unwrap();
+    fs::create_dir_all(bench.path().join("results/latest")).unwrap();
+    expect(&quorate(bench.path(), &["sim", "raft-kv", "-t", "1"]), 254);
+}
+
+#[test]
+fn a_hunt_that_cannot_save_its_failure_prints_a_command_that_repeats_it() {
+    let bench = tempfile::tempdir().unwrap();
+    fs::write(bench.path().join("file"), "").unwrap();
+    let hunt = "hunt raft-kv --bug follower-read --first --no-shrink --results file/x";
+    let text = expect(&quorate(bench.path(), &hunt.split(' ').collect::<Vec<_>>()), 1);
+    let sim = text.lines().find_map(|line| line.trim().strip_prefix("quorate ")).unwrap();
+    expect(&quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>()), 1);
+}
+
+#[test]
 fn a_minimal_history_of_rows_names_the_options_with_which_it_fails() {
     let bench = tempfile::tempdir().unwrap();
     let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());

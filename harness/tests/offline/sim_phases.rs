@@ -217,6 +217,15 @@ fn a_promise_implies_no_more_than_it_says() {
 
 /// Returns whether a run violates its promise if one client takes these steps, one by one.
 fn violates(workload: &str, promise: &str, steps: &[&str], rules: &ModelOptions) -> bool {
+    verdict_of(workload, promise, steps, rules).valid == Valid::False
+}
+
+fn verdict_of(
+    workload: &str,
+    promise: &str,
+    steps: &[&str],
+    rules: &ModelOptions,
+) -> quorate_checkers::verdict::Verdict {
     let mut plan = Plan::new("raft-kv", workload, 3);
     plan.target_options.insert("isolation".to_owned(), promise.to_owned());
     let events = steps.iter().flat_map(|step| [("invoke", step), ("ok", step)]).enumerate();
@@ -226,7 +235,17 @@ fn violates(workload: &str, promise: &str, steps: &[&str], rules: &ModelOptions)
     let text = lines.collect::<Vec<_>>().join("\n") + "\n";
     let history = jsonl::read(text.as_bytes(), "run").unwrap();
     let request = Request::choose(&history, Some(&plan), None, rules).unwrap();
-    checking::check(&history, &request).valid == Valid::False
+    checking::check(&history, &request)
+}
+
+#[test]
+fn a_run_passes_with_the_read_skew_that_its_promise_allows() {
+    let steps = [r#"["w",1,1]"#, r#"["r",1,1],["w",2,1]"#, r#"["r",2,1],["r",1,null]"#];
+    for promise in ["read-atomic", "cursor-stability", "read-committed"] {
+        let verdict = verdict_of("wr", promise, &steps, &ModelOptions::default());
+        assert_eq!(verdict.checkers["transactions"].valid, Valid::True, "{promise}");
+        assert_eq!(verdict.models["serializable"], Valid::False, "{promise}");
+    }
 }
 
 #[test]
@@ -253,6 +272,16 @@ fn a_weak_promise_covers_the_second_read_of_a_key() {
     assert!(!violates("wr", "read-committed", &changed, &none));
     let circular = [r#"["w",1,1],["r",2,null],["r",2,1]"#, r#"["w",2,1],["r",1,1]"#];
     assert!(violates("wr", "read-committed", &circular, &none));
+}
+
+/// No rule orders the two blind writes, but a reader sees a part of each.
+#[test]
+fn a_run_searches_the_order_of_blind_writes() {
+    let steps = [r#"["w",1,1],["w",2,1]"#, r#"["w",1,2],["w",2,2]"#, r#"["r",1,1],["r",2,2]"#];
+    for promise in ["snapshot-isolation", "serializable"] {
+        assert!(violates("wr", promise, &steps, &ModelOptions::default()), "{promise}");
+    }
+    assert!(!violates("wr", "read-committed", &steps, &ModelOptions::default()));
 }
 
 #[test]

@@ -79,3 +79,21 @@ fn a_sample_of_many_rows_shows_that_they_wrap_values() {
     let file = (1..500).map(pair).collect::<Vec<_>>().join("\n");
     assert!(wrong(&format!("unknown: many rows\n+ values of the rows\n{file}")).is_none());
 }
+
+/// The many scans use up the first search, so that the rows are checked as registers.
+#[test]
+fn an_explanation_does_not_put_an_init_after_the_transactions_of_its_client() {
+    let txn = |client: u32, steps: &str| format!("{client} txn - [{steps}] ok [{steps}]\n");
+    let rows = (0..1800).map(|row| format!(r#"["w","k{row}",8]"#)).collect::<Vec<_>>();
+    let file = [
+        "0 init - {\"x\":0} ok {\"x\":0}\n".to_owned(),
+        txn(1, r#"["w","y",1]"#),
+        txn(2, r#"["r","y",1],["w","y",2],["w","z",1]"#),
+        txn(3, r#"["r","x",0],["w","x",1],["r","y",1]"#),
+        txn(0, r#"["r","x",0],["r","z",1]"#),
+        txn(4, r#"["rp",["=",8],{}]"#).repeat(rows.len()),
+        txn(4, &rows.join(",")),
+    ];
+    let head = "invalid -m strong-session-serializable: rows\n+ G2-item\n- G1c-process";
+    assert!(wrong(&format!("{head}\n{}", file.concat())).is_none());
+}

@@ -169,6 +169,15 @@ pub enum Response {
     },
 }
 
+impl Response {
+    /// Returns the response to a remove. If it found nothing, it had no effect.
+    pub fn removed(was_found: bool) -> Response {
+        let reason = "the node does not have this element".into();
+        let absent = Response::Error { definite: true, reason };
+        if was_found { Response::Done { token: None } } else { absent }
+    }
+}
+
 impl From<kv::Request> for Request {
     fn from(request: kv::Request) -> Request {
         let op = match request.op {

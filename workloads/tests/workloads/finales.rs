@@ -76,6 +76,18 @@ fn queues_are_drained_until_every_message_has_come() {
     }
 }
 
+#[test]
+fn a_short_drain_still_returns_the_dead_letters() {
+    let options = ["queues=1".to_owned(), "dead-letters=1".to_owned()];
+    let (mut workload, setup) = (construct("queue", &options, &[NodeId(1)]), Setup::clients(1));
+    let mut queue = Late { message: None, is_dead: true, refused: 0, empty: 0 };
+    let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
+    let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut queue);
+    let recovery = std::time::Duration::from_millis(150);
+    let mut finale = workload.finale(recorded(&main).events()).recovery(recovery);
+    assert!(simulate(&mut finale, &setup, &mut queue).iter().any(|event| event.value == 7.into()));
+}
+
 /// A queue whose only message was fetched in advance by this client, at the second node.
 struct Prefetched(Option<Process>);
 

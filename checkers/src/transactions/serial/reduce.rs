@@ -17,7 +17,7 @@ use crate::transactions::registers::{INITIAL, Node, Read, ReadsFrom, Write};
 use crate::transactions::solver::distinct;
 use crate::transactions::{Action, KeyId, Table, ValueId};
 use crate::verdict::Anomaly;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of search steps for one part.
 const STEPS_PER_PART: u64 = 20_000;
@@ -122,8 +122,13 @@ impl Parts<'_, '_, '_> {
     fn table(&self, items: &[Item]) -> Table {
         let source = self.registers.table();
         let mut table = Table::with_initial(source.value(ValueId::NIL));
+        // Not by process, because a transaction may have left the session of its process.
+        let mut sessions = BTreeMap::new();
         for of_node in items.chunk_by(|a, b| a.node == b.node) {
-            table.begin_like(source, self.registers.row(of_node[0].node));
+            let txn = source.txn(self.registers.row(of_node[0].node));
+            let add = || table.add_session(source.process(txn.session));
+            let session = *sessions.entry(txn.session.0).or_insert_with(add);
+            table.begin(session, txn.outcome, txn.invoke, txn.complete);
             for kept in of_node {
                 let key = table.key_id(source.key(KeyId(kept.key)));
                 let value = table.value_id(source.value(kept.value));

@@ -81,6 +81,15 @@ fn complete(
         let advice = "kafka is a workload of `quorate maelstrom`. Use the workload `log`";
         return Err(usage_error(format!("{}: {advice}", plan.target)));
     }
+    // Built-in clients would send a read instead of each of these operations.
+    let has_url = file.as_ref().is_some_and(|it| it.client_url().is_some());
+    if has_url
+        && plan.workload != "lin-kv"
+        && workloads::find(&plan.workload).is_ok_and(|it| it.api == workloads::MAELSTROM)
+    {
+        let advice = "needs a client command. With a URL, use `set`, `append` or `wr`";
+        return Err(usage_error(format!("{}: {} {advice}", plan.target, plan.workload)));
+    }
     draw_faults(&mut plan, file.as_ref(), args)?;
     aim_faults(&mut plan, file.as_ref(), args)?;
     Ok((plan, file))

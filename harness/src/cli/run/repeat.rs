@@ -6,14 +6,13 @@ use super::plan::random_seed;
 use super::{Args, Format};
 use crate::checking::undecided;
 use crate::cli::exit_code;
-use crate::outln;
 use crate::run::FinishedRun;
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
 use crate::terminal::{ci, interrupt};
-use crate::text;
 use crate::usage::usage_error;
 use crate::world::processes::StartError;
+use crate::{errln, outln, text};
 use anyhow::{Result, ensure};
 use quorate_checkers::verdict::{Valid, Verdict};
 use serde_json::json;
@@ -45,6 +44,23 @@ pub(in crate::cli) struct Tally {
 impl Tally {
     pub(in crate::cli) fn new() -> Tally {
         Tally { begun: Instant::now(), runs: Vec::new(), failures: BTreeMap::new(), worst: None }
+    }
+
+    /// Returns a finished run, or `None` if the series ends with the earlier runs: after an
+    /// interrupt, or after an error that must not hide their violation.
+    pub(in crate::cli) fn accept(
+        &self,
+        done: Result<FinishedRun>,
+        results: &mut ci::Results,
+    ) -> Result<Option<FinishedRun>> {
+        match done {
+            Err(_) if interrupt::is_requested() => {}
+            Err(error) if self.worst.as_ref().is_some_and(|it| it.valid == Valid::False) => {
+                errln!("quorate: {}", results.fail(&error));
+            }
+            done => return done.map(Some),
+        }
+        Ok(None)
     }
 
     /// Counts a run, and prints its verdict: in full if it is invalid, else as a line that begins
@@ -137,11 +153,8 @@ pub(super) fn main(args: &Args, results: &mut ci::Results) -> Result<ExitCode> {
     let of = args.repeat.map_or_else(String::new, |runs| format!(" of {runs}"));
     for run in 1..=args.repeat.unwrap_or(u32::MAX) {
         options.seed = Some(seed);
-        let done = match options.output.run(args.resolve(&options)?) {
-            // The earlier runs still count.
-            Err(_) if interrupt::is_requested() => break,
-            done => done?,
-        };
+        let done = args.resolve(&options).and_then(|run| options.output.run(run));
+        let Some(done) = tally.accept(done, results)? else { break };
         let name = format!("run {run}{of}, seed {seed}");
         if tally.add(&name, &done, options.output.format) {
             *results = ci::Results::default();

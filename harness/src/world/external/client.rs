@@ -27,7 +27,7 @@ use crate::world::cluster::logs as node_logs;
 use crate::world::{Answer, Operation};
 use futures_util::StreamExt;
 use quorate_checkers::history::EventType;
-use quorate_checkers::recovery::CLIENT_NOT_READY;
+use quorate_checkers::recovery::{CLIENT_CRASHED, CLIENT_NOT_READY};
 use quorate_checkers::value::Value;
 use quorate_targets::api::{Outcome, Request};
 use quorate_targets::node::NodeId;
@@ -116,6 +116,9 @@ pub enum CommandError {
     /// It exited.
     #[error("the client exited without answering ({0})")]
     Exited(ExitStatus),
+    /// It exited after the faults, right after the database had answered its first operation.
+    #[error("{CLIENT_CRASHED}: the client exited without answering ({0}); see clients.log")]
+    Crashed(ExitStatus),
     /// It took too long.
     #[error("the client did not answer within {0:?}")]
     Timeout(Duration),
@@ -346,13 +349,19 @@ impl Caller for CommandClient {
         // A failure during the faults does not show whether the node has recovered since.
         let is_healed = self.deployment.is_healed();
         self.unready.take_if(|(unready, _)| *unready != node || is_healed);
-        if self.unready.is_none() && !self.running.contains_key(&node) && wire(&job).is_some() {
+        let is_new = !self.running.contains_key(&node);
+        if self.unready.is_none() && is_new && wire(&job).is_some() {
             self.prepare(node).await;
         }
         let had_process = self.running.contains_key(&node);
         let answer = match self.unready.take() {
             Some((_, error)) => self.failed(job, &error, false),
-            None => self.try_call(&job).await.unwrap_or_else(|why| self.failed(job, &why, true)),
+            None => self.try_call(&job).await.unwrap_or_else(|why| match why {
+                CommandError::Exited(status) if is_new && is_healed => {
+                    self.failed(job, &CommandError::Crashed(status), true)
+                }
+                why => self.failed(job, &why, true),
+            }),
         };
         if had_process && !self.running.contains_key(&node) && self.deployment.is_healed() {
             self.deployment.set_stale_clients();

@@ -4,11 +4,11 @@
 mod launch;
 
 use super::addresses;
-use super::file::{Commands, TargetFile};
+use super::file::{Commands, TargetFile, fill};
 use super::loopback::Block;
 use super::power::{self, Disk};
 use super::scratch::Scratch;
-use super::shell::Shell;
+use super::shell::{Shell, words};
 use super::supervise::Supervised;
 use super::template::{Place, Scope};
 use crate::plan::Plan;
@@ -45,6 +45,8 @@ struct Inner {
     scratch: Scratch,
     file: TargetFile,
     options: BTreeMap<String, String>,
+    /// The files that `start` and `client` name, if they existed before the run.
+    scripts: Vec<PathBuf>,
     places: Vec<Place>,
     /// The disks of nodes that can lose power.
     disks: BTreeMap<NodeId, Disk>,
@@ -98,7 +100,15 @@ impl Inner {
             file.folder = scratch.path().join("files");
             output::write_folder(&file.folder, file.embedded)?;
         }
+        let commands = members.iter().map(|node| file.commands(node.0));
+        let commands: Vec<_> = commands
+            .flat_map(|it| [it.start, it.client])
+            .flatten()
+            .map(|it| fill(&it, &options))
+            .collect();
+        let paths = commands.iter().flat_map(|it| words(it)).map(|word| file.folder.join(word));
         Ok(Inner {
+            scripts: paths.filter(|path| path.is_file()).collect(),
             scratch,
             shell: Shell { unprivileged: file.starts_nodes() },
             file,
@@ -240,6 +250,14 @@ impl Deployment {
     /// Returns the agents of the nodes, if they run elsewhere.
     pub fn fleet(&self) -> Option<&Arc<Fleet>> {
         self.0.fleet()
+    }
+
+    /// Fails if commands can no longer run, or the agents are out of reach.
+    pub fn check_reach(&self) -> Result<()> {
+        if let Some(gone) = self.0.scripts.iter().find(|path| !path.exists()) {
+            anyhow::bail!("{} was removed during the run", gone.display());
+        }
+        self.fleet().map_or(Ok(()), |fleet| fleet.check_reach(|node| self.is_down(node)))
     }
 
     /// Syncs all disks, so that the data written so far survives every power cut.

@@ -223,8 +223,13 @@ impl Client {
             store::Op::Increment { key, by } => ("INCRBY", key, by.to_string()),
             _ => return Err(CallError::unsupported()),
         };
-        let _: redis::Value = self.run(redis::cmd(name).arg(key).arg(argument), true).await?;
-        Ok(store::Response::Done { token: None })
+        let count: redis::Value = self.run(redis::cmd(name).arg(key).arg(argument), true).await?;
+        let done = store::Response::Done { token: None };
+        Ok(if name == "SREM" {
+            store::Response::removed(count != redis::Value::Int(0))
+        } else {
+            done
+        })
     }
 
     async fn txn(&mut self, ops: Vec<txn::MicroOp>) -> Result<txn::Response, CallError> {

@@ -83,6 +83,11 @@ fn path() -> OsString {
     std::env::join_paths(folders).unwrap_or(here)
 }
 
+/// Returns the words of a command that may be paths.
+pub fn words(command: &str) -> impl Iterator<Item = &str> {
+    command.split(|c: char| c.is_whitespace() || "\"'`=;&|<>(),".contains(c))
+}
+
 /// Checks whether commands can find this program.
 pub fn is_in_path(program: &str) -> bool {
     std::env::split_paths(&path()).any(|folder| folder.join(program).is_file())

@@ -236,7 +236,7 @@ async fn store(open: &mut Open, op: store::Op) -> Result<store::Response, SqlErr
             open.write(&format!("{key}/{element}"), &element).await?;
         }
         store::Op::Remove { key, element, .. } => {
-            open.write(&format!("{key}/{element}"), &Value::Null).await?;
+            return open.delete(&format!("{key}/{element}")).await.map(store::Response::removed);
         }
         store::Op::Elements { key, .. } => {
             let elements = open.scan(&format!("{key}/")).await?;

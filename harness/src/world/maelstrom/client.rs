@@ -27,6 +27,8 @@ pub(super) struct Client {
     first: u64,
     /// The current process, and the state that its client remembers.
     protocol: (u64, maelstrom::Client),
+    /// Whether a commit of offsets has ever succeeded.
+    has_committed: bool,
 }
 
 impl Client {
@@ -39,6 +41,7 @@ impl Client {
             limit: if workload == "lin-kv" { quick } else { ANSWER_MAX },
             first: plan.members.len() as u64,
             protocol: (0, maelstrom::Client::new(workload)),
+            has_committed: false,
         }
     }
 
@@ -62,7 +65,8 @@ impl Caller for Client {
             // If this request is lost, the next client reads some messages again.
             let commit = rpc.completion(&invocation, self.ask(node, process, &rpc).await);
             let label = commit.error.as_ref().and_then(|error| error.as_pair()?.0.as_str());
-            if matches!(label, Some(MALFORMED_REPLY | "not-supported")) {
+            self.has_committed |= commit.kind == EventType::Ok;
+            if !self.has_committed || label == Some(MALFORMED_REPLY) {
                 // Not `fail`, because the position has moved.
                 return Answer::Completion(Completion { kind: EventType::Info, ..commit });
             }

@@ -3,6 +3,7 @@
 
 use super::connection::Connection;
 use super::protocol::{Bytes, CHUNK, Request};
+use crate::world::external::shell::words;
 use anyhow::{Context, Result, ensure};
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
@@ -13,8 +14,7 @@ const FILES_MAX: usize = 10_000;
 
 /// Returns the files below `folder` that these commands name, relative to it.
 pub(super) fn named(commands: &str, folder: &Path) -> Result<BTreeSet<PathBuf>> {
-    let words = commands.split(|c: char| c.is_whitespace() || "\"'`=;&|<>(),".contains(c));
-    let mut paths: Vec<PathBuf> = words.filter_map(|word| inside(word, folder)).collect();
+    let mut paths: Vec<PathBuf> = words(commands).filter_map(|word| inside(word, folder)).collect();
     let mut files = BTreeSet::new();
     while let Some(path) = paths.pop() {
         let whole = folder.join(&path);

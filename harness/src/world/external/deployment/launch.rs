@@ -167,7 +167,7 @@ impl Deployment {
     /// Returns the address of a node for clients, if `client` contains it as `{ip}:PORT`.
     fn client_address(&self, node: NodeId) -> Option<SocketAddr> {
         let template = fill(&self.commands(node).client?, &self.0.options);
-        let (_, rest) = template.split_once("{ip}:")?;
+        let rest = template.split_once("{ip}:")?.1.replace("{number}", &node.0.to_string());
         let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
         self.0.render(node, &format!("{{ip}}:{digits}")).parse().ok()
     }

@@ -152,11 +152,15 @@ impl Open {
     /// Writes a value; `null` deletes the row.
     pub(super) async fn write(&mut self, key: &str, value: &Value) -> Result<(), SqlError> {
         if value.is_null() {
-            let table = self.sql.table_of(key);
-            let delete = format!("DELETE FROM {table} WHERE k = ?");
-            return self.connection.change(&delete, &[key]).await.map(drop);
+            return self.delete(key).await.map(drop);
         }
         self.put(key, &value.to_string(), "NEW").await
+    }
+
+    /// Deletes a row. Returns whether it existed.
+    pub(super) async fn delete(&mut self, key: &str) -> Result<bool, SqlError> {
+        let delete = format!("DELETE FROM {} WHERE k = ?", self.sql.table_of(key));
+        Ok(self.connection.change(&delete, &[key]).await? > 0)
     }
 
     /// Inserts a row, or sets its value to `set`, an expression of OLD and NEW.
