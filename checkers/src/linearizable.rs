@@ -6,8 +6,8 @@
 //!
 //! For a model of your own there are three functions: [`is_linearizable`] returns a bool,
 //! [`verdict`] respects a budget, and [`explain`] adds evidence. They use a search that is exact
-//! for any [`Model`]. [`minimize`] finds a small history that still fails, and [`staleness`]
-//! measures how stale reads were.
+//! for any [`Model`]; pass the calls of each independent object separately. [`minimize`] finds a
+//! small history that still fails, and [`staleness`] measures how stale reads were.
 
 mod append;
 mod by_model;
@@ -53,7 +53,7 @@ pub use longest_prefix::longest_prefix;
 pub use minimize::{minimize, original};
 pub(crate) use objects::{crashed_if_false, falling_tokens, outcome, unclear_tokens};
 pub use options::{Options, Span, Unknown};
-pub use precedence::{Chain, NoOrder, NoPrecedence, Precedence, PrecedenceEdge, precedence};
+pub use precedence::{Chain, NoOrder, NoPrecedence, Precedence, PrecedenceEdge};
 pub use register::refusal;
 pub(crate) use register::{linearizable_by_zones, no_other_value, old_and_new};
 pub use report::check;
@@ -67,7 +67,6 @@ pub use variant::{Deadlines, Variant};
 use crate::model::Model;
 use meter::{Meter, SharedBudget};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
-use std::collections::BTreeMap;
 
 /// The verdict on a list of calls.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,16 +98,13 @@ impl<S> From<Outcome> for Explanation<S> {
 /// Returns whether `calls` are linearizable, without limits. Also returns false if that cannot be
 /// decided (more than 1024 calls open at once, or a model that breaks its contract); use
 /// [`verdict`] to distinguish these cases.
-pub fn is_linearizable<M: Model<Input: Clone + Send, Output: Clone + Send>>(
-    model: &M,
-    calls: &[Call<M::Input, M::Output>],
-) -> bool {
+pub fn is_linearizable<M: Model>(model: &M, calls: &[Call<M::Input, M::Output>]) -> bool {
     let unlimited = Options { steps: u64::MAX, bytes: usize::MAX, ..Options::default() };
     verdict(model, calls, &unlimited) == Outcome::Linearizable
 }
 
 /// Decides within a budget whether `calls` are linearizable.
-pub fn verdict<M: Model<Input: Clone + Send, Output: Clone + Send>>(
+pub fn verdict<M: Model>(
     model: &M,
     calls: &[Call<M::Input, M::Output>],
     options: &Options<'_>,
@@ -117,7 +113,7 @@ pub fn verdict<M: Model<Input: Clone + Send, Output: Clone + Send>>(
 }
 
 /// Decides within a budget whether `calls` are linearizable, and explains why not.
-pub fn explain<M: Model<Input: Clone + Send, Output: Clone + Send>>(
+pub fn explain<M: Model>(
     model: &M,
     calls: &[Call<M::Input, M::Output>],
     options: &Options<'_>,
@@ -125,7 +121,7 @@ pub fn explain<M: Model<Input: Clone + Send, Output: Clone + Send>>(
     run(model, calls, options, true)
 }
 
-fn run<M: Model<Input: Clone + Send, Output: Clone + Send>>(
+fn run<M: Model>(
     model: &M,
     calls: &[Call<M::Input, M::Output>],
     options: &Options<'_>,
@@ -137,24 +133,8 @@ fn run<M: Model<Input: Clone + Send, Output: Clone + Send>>(
         let why = Unknown::Input(format!("call {at} completes before it is invoked"));
         return Outcome::Unknown(why).into();
     }
-    let mut parts: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
-    for (index, call) in calls.iter().enumerate() {
-        parts.entry(model.object(&call.input)).or_default().push(index);
-    }
     let budget = SharedBudget::new(options);
-    let found = if parts.len() <= 1 {
-        let mut meter = Meter::new(options, &budget, options.bytes);
-        vec![search::search(model, calls, &[], &mut meter, evidence)]
-    } else {
-        in_parallel(options, parts.values().collect(), |part: &Vec<usize>, bytes| {
-            let own: Vec<_> = part.iter().map(|index| calls[*index].clone()).collect();
-            let mut meter = Meter::new(options, &budget, bytes);
-            let mut found = search::search(model, &own, &[], &mut meter, evidence);
-            found.failure = found.failure.map(|it| it.map(|call| part[call], |state| state));
-            found
-        })
-    };
-    key::worst(found.into_iter(), |found| &found.outcome).unwrap_or(Outcome::Linearizable.into())
+    search::search(model, calls, &[], &mut Meter::new(options, &budget, options.bytes), evidence)
 }
 
 /// Applies `work` to all items in parallel, on as many threads as the options allow. Each thread

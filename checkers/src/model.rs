@@ -42,7 +42,6 @@
 mod container;
 mod growing;
 mod list;
-mod map;
 mod register;
 mod registers;
 mod small;
@@ -51,7 +50,6 @@ mod string;
 pub use container::{ContainerInput, ContainerOutput, PriorityQueue, Queue, Stack, UnorderedQueue};
 pub use growing::{GrowingInput, GrowingSet};
 pub use list::{AppendList, ListInput, ListOutput};
-pub use map::Map;
 pub use register::{Register, RegisterInput, RegisterOutput};
 pub use registers::{Access, Registers};
 pub use small::{
@@ -111,15 +109,6 @@ pub trait Model: Sync {
     /// of the search. Implement this if states own heap memory.
     fn state_bytes(&self, state: &Self::State) -> usize {
         size_of_val(state)
-    }
-
-    /// Returns the number of the independent object that an input accesses, if the model is a
-    /// collection of such objects. Inputs with different numbers must never affect each other's
-    /// results. They are checked separately and in parallel, which is exact because
-    /// linearizability is local (Herlihy and Wing, theorem 1).
-    fn object(&self, input: &Self::Input) -> u64 {
-        let _ = input;
-        0
     }
 }
 

@@ -12,9 +12,7 @@
 //! verdict unknown, because the machine may be at fault as well as the database. Without a final
 //! phase recovery cannot be checked, and the report says so.
 
-pub use crate::final_phase::{FINAL_PHASE, INTERRUPTED, NODE_DIED};
-
-use crate::final_phase::{self, nemesis_events};
+use crate::final_phase::{self, FINAL_PHASE, NODE_DIED, nemesis_events};
 use crate::history::{EventType, EventView, History, OpIndex, OpView};
 use crate::metastable;
 use crate::protocol::field;

@@ -15,7 +15,7 @@ use super::options::Unknown;
 use super::register::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, Zone};
 use super::variant::Deadlines;
 use crate::graph::{self, Graph, components};
-use crate::history::{History, KeyGroup, OpIndex};
+use crate::history::{KeyGroup, OpIndex};
 use crate::value::Value;
 use std::cmp::Reverse;
 
@@ -81,9 +81,6 @@ pub enum NoPrecedence {
     /// The history does not record the real-time order of its operations.
     #[error("the history does not record the real-time order of operations")]
     NoRealTime,
-    /// No operation has this key.
-    #[error("no operation has this key")]
-    NoSuchKey,
     /// Two writes wrote the same value, or a write wrote the initial value.
     #[error(
         "the write at index {at} repeats the value {value} of another write or of the initial \
@@ -108,33 +105,25 @@ pub enum NoPrecedence {
     Malformed(Unknown),
 }
 
-/// Returns the precedence graph of the register `key`, or of the operations without a key for
-/// `None`. All written values must be unique. Takes O(n log n), and each chain has about as many
-/// edges as there are chains that overlap at one moment.
-///
-/// ```
-/// use quorate_checkers::history::jsonl;
-/// use quorate_checkers::linearizable::precedence;
-///
-/// let history = r#"{"time":1,"process":0,"type":"invoke","f":"write","value":1}
-/// {"time":2,"process":1,"type":"invoke","f":"read","value":null}
-/// {"time":3,"process":1,"type":"ok","f":"read","value":null}
-/// {"time":4,"process":0,"type":"ok","f":"write","value":1}
-/// "#;
-/// let history = jsonl::read(history.as_bytes(), "example")?;
-/// let precedence = precedence(&history, None)?;
-/// assert_eq!(precedence.order(), Ok(vec![1, 0])); // the read of null, then the write
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// ```
-pub fn precedence(history: &History, key: Option<&Value>) -> Result<Precedence, NoPrecedence> {
-    let keys = history.by_key();
-    let group = keys.groups().find(|group| group.key == key);
-    Precedence::of(&group.ok_or(NoPrecedence::NoSuchKey)?, None)
-}
-
 impl Precedence {
-    /// Returns the precedence graph of the operations of one key: see [`precedence`]. A crashed
-    /// write that was read ends at its deadline, if it has one.
+    /// Returns the precedence graph of one register, whose written values must be unique. A crashed
+    /// write that was read ends at its deadline, if it has one. Takes O(n log n), and each chain
+    /// has about as many edges as there are chains that overlap at one moment.
+    ///
+    /// ```
+    /// use quorate_checkers::history::jsonl;
+    /// use quorate_checkers::linearizable::Precedence;
+    ///
+    /// let history = r#"{"time":1,"process":0,"type":"invoke","f":"write","value":1}
+    /// {"time":2,"process":1,"type":"invoke","f":"read","value":null}
+    /// {"time":3,"process":1,"type":"ok","f":"read","value":null}
+    /// {"time":4,"process":0,"type":"ok","f":"write","value":1}
+    /// "#;
+    /// let history = jsonl::read(history.as_bytes(), "example")?;
+    /// let precedence = Precedence::of(&history.by_key().groups().next().unwrap(), None)?;
+    /// assert_eq!(precedence.order(), Ok(vec![1, 0])); // the read of null, then the write
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn of(
         group: &KeyGroup<'_>,
         deadlines: Option<&Deadlines>,

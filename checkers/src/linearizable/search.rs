@@ -82,7 +82,7 @@ pub(crate) fn search<M: Model>(
         5..=16 => sized::<16>(both, &timeline, meter, explain),
         _ => Outcome::Unknown(Unknown::Open(timeline.most_open)).into(),
     };
-    let failure = found.failure.map(|it| it.map(|call| call, |id| states.get(id).clone()));
+    let failure = found.failure.map(|it| it.map(|id| states.get(id).clone()));
     Explanation { outcome: found.outcome, failure }
 }
 

@@ -2,8 +2,7 @@
 
 use super::{Effect, Model};
 
-/// Whether one element is in a set. A set is a [`Map`](super::Map) of these, because its elements
-/// do not affect each other.
+/// Whether one element is in a set. The elements of a set do not affect each other.
 #[derive(Clone, Copy, Debug)]
 pub struct Membership;
 

@@ -24,7 +24,7 @@ mod shape;
 mod single;
 mod walk;
 
-pub(super) use shape::{Level, classify_any};
+pub(super) use shape::{Level, classify};
 
 use super::graph::DependencyKind::{self, Link, Rw, Rwp, Wr, Wrp, Ww};
 use super::graph::{Arc, Edges, Graph, Reasons, components};

@@ -6,7 +6,7 @@ use petgraph::dot::{Config, Dot};
 use petgraph::visit::EdgeFiltered;
 use quorate_checkers::graph::{Graph, components};
 use quorate_checkers::history::{EventType, History, jsonl};
-use quorate_checkers::linearizable::{self, ModelKind, NoOrder, NoPrecedence, Options, precedence};
+use quorate_checkers::linearizable::{self, ModelKind, NoOrder, NoPrecedence, Options, Precedence};
 use quorate_checkers::transactions::{Dependency, DependencyKind, KeyRules, dependencies};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Valid;
@@ -16,6 +16,10 @@ use std::fmt::Write;
 
 fn read(text: &str) -> History {
     jsonl::read(text.as_bytes(), "test").unwrap()
+}
+
+fn precedence(history: &History, key: Option<&Value>) -> Result<Precedence, NoPrecedence> {
+    Precedence::of(&history.by_key().groups().find(|group| group.key == key).unwrap(), None)
 }
 
 /// Returns a random history of clients that write unique values. Reads return one of the last
@@ -124,7 +128,6 @@ fn missing_precedence_is_explained() {
     assert!(matches!(error, NoPrecedence::Repeated { .. }), "{error}");
     let cas = read(&pair(r#""f":"cas","value":[1,2]"#, 0));
     assert!(matches!(precedence(&cas, None), Err(NoPrecedence::Other { .. })));
-    assert_eq!(precedence(&cas, Some(&Value::Int(1))).unwrap_err(), NoPrecedence::NoSuchKey);
     assert!(matches!(
         precedence(&read(&pair(r#""f":"pop""#, 0)), None),
         Err(NoPrecedence::Malformed(_))

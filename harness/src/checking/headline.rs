@@ -5,9 +5,9 @@ use crate::plan::{Plan, SubjectKind};
 use crate::text;
 use quorate_checkers::linearizable::Variant;
 use quorate_checkers::models::Family;
-use quorate_checkers::recovery::{self, NODE_DIED};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_checkers::{availability, consistency, linearizable, metastable, protocol};
+use quorate_checkers::{final_phase::NODE_DIED, recovery};
 use quorate_workloads::registry;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,10 +3,10 @@
 use crate::checking::share::{during_and_after_faults, faults_end, is_answered};
 use crate::plan::nemesis::windows::{self, FaultEvent, fault_event};
 use quorate_checkers::checker::{BANK, CAUSAL_REVERSE, Case, Checker, LOCK};
+use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
-use quorate_checkers::{final_phase, recovery};
 use quorate_workloads::workload::{self, has_writes};
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     if let Some(why) = final_phase::unfinished(case.history) {
         return Some(why);
     }
-    if final_phase::nemesis_events(case.history, recovery::FINAL_PHASE).next().is_none() {
+    if final_phase::nemesis_events(case.history, final_phase::FINAL_PHASE).next().is_none() {
         return Some("the run was cut short: the final phase is missing".to_owned());
     }
     // Transactions that only read have the same name, so `stats` does not notice this.
@@ -223,7 +223,7 @@ mod tests {
                 read(during),
                 done("start"),
                 read(after),
-                phase(recovery::FINAL_PHASE),
+                phase(final_phase::FINAL_PHASE),
                 read(last),
                 phase(RUN_ENDED),
             ];

@@ -98,8 +98,8 @@ pub struct Args {
     #[arg(short, long, value_name = "T", value_parser = duration::parse)]
     time_limit: Option<Duration>,
     /// Faults to inject, or `none` [default: random]
-    #[arg(long, value_name = "F,F")]
-    nemesis: Option<String>,
+    #[arg(long, value_name = "F,F", value_delimiter = ',')]
+    nemesis: Option<Vec<String>>,
     /// Average length of each fault, and of the pause between faults [default: random, 100ms to
     /// 1.6s]
     #[arg(long, value_name = "T", value_parser = duration::parse)]
@@ -185,7 +185,9 @@ fn options(args: &Args, target: &str, shard: Shard) -> Result<Options> {
     let target = catalog::simulated(target)?;
     let workload = args.workload.as_deref().unwrap_or(target.workloads[0]);
     catalog::cluster_size(target.name, args.nodes, target.nodes)?;
-    let faults = args.nemesis.as_deref().map(FaultKind::parse_list);
+    let faults = args.nemesis.as_deref().map(FaultKind::of_names);
+    let mut faults = faults.transpose().map_err(usage_error)?;
+    faults.as_deref_mut().unwrap_or_default().sort_unstable();
     let fixed = FixedParameters {
         target: target.name,
         workload: target.workload(workload).map_err(usage_error_from)?,
@@ -193,7 +195,7 @@ fn options(args: &Args, target: &str, shard: Shard) -> Result<Options> {
         clients_per_node: args.clients,
         rate: args.rate,
         time_limit: args.time_limit,
-        faults: faults.transpose().map_err(usage_error)?,
+        faults,
         interval: args.nemesis_interval,
         bugs: target.bugs_named(&args.bugs)?,
         target_options: pairs("--target-opt", &args.target_options)?,

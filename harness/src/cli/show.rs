@@ -123,8 +123,7 @@ fn print_events(args: &Args, history: &History, events: &[EventView<'_>]) -> Res
     let (format, picture) = (args.format, args.around.is_some());
     let whole_key = !picture && [&args.process, &args.f, &args.kind] == [&None; 3];
     let selected = Anomaly::of("", "", String::new(), events.iter().map(|it| it.index).collect());
-    let has_key = whole_key && args.key.is_some() && format == Format::Json;
-    let doubt = has_key.then(|| change_of_other_keys(history)(&selected)).flatten();
+    let doubt = args.key.as_ref().and_then(|_| change_of_other_keys(history)(&selected));
     if let Some(why) = &doubt {
         errln!("warning: a check of this key alone may be wrong: {why}");
     }

@@ -129,8 +129,7 @@ pub fn shrink(
             break;
         }
     }
-    let Shrinker { mut best, failure, runs, .. } = shrinker;
-    "quorate sim --plan minimal.plan.json".clone_into(&mut best.command);
+    let Shrinker { best, failure, runs, .. } = shrinker;
     let mut after = Size::of(&best);
     if best.script.is_none() {
         let history = trial::carry_out(&best, Detail::Digest)?.history;

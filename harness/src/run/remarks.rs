@@ -8,8 +8,8 @@ use crate::plan::{Plan, SubjectKind, nemesis};
 use crate::text;
 use crate::world::cluster::{logs, node_folder};
 use crate::world::external::shell::RESTARTS;
+use quorate_checkers::final_phase;
 use quorate_checkers::history::{History, Process};
-use quorate_checkers::{final_phase, recovery};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 
@@ -17,13 +17,13 @@ use std::path::Path;
 pub fn of(history: &History, plan: Option<&Plan>) -> Vec<String> {
     let at = |f| final_phase::nemesis_events(history, f).next();
     let mut remarks = Vec::new();
-    if let Some(event) = at(recovery::INTERRUPTED) {
+    if let Some(event) = at(final_phase::INTERRUPTED) {
         let first_op = history.events().iter().find(|it| it.process() != Process::Nemesis);
         let begin = first_op.map_or(0, |it| it.time().0);
         let seconds = event.time().0.saturating_sub(begin) as f64 / 1e9;
         let limit = plan.map(|plan| plan.time_limit.as_secs_f64()).filter(|it| *it >= seconds);
         let of = limit.map_or_else(String::new, |limit| format!(" of {limit} s"));
-        let finale = at(recovery::FINAL_PHASE).map(|event| event.index);
+        let finale = at(final_phase::FINAL_PHASE).map(|event| event.index);
         remarks.push(if finale.is_some_and(|finale| finale < event.index) {
             let why = event.value().as_str().and_then(|why| why.lines().next());
             let why = why.map(|why| format!(": {why}")).unwrap_or_default();

@@ -509,5 +509,5 @@ fn a_url_cannot_run_the_workloads_of_maelstrom() {
     fs::write(folder.path().join("a.toml"), "client = 'http://h'\npromises.g-set = 'set'").unwrap();
     let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
     let ran = quorate.args(["run", "a.toml"]).current_dir(&folder).output().unwrap();
-    assert!(String::from_utf8_lossy(&ran.stderr).contains("needs a client command"), "{ran:?}");
+    assert!(String::from_utf8_lossy(&ran.stderr).contains("of `quorate maelstrom`"), "{ran:?}");
 }

@@ -3,8 +3,8 @@
 //! built-in bug.
 
 use quorate_checkers::checker::{Case, Claims, STATS};
+use quorate_checkers::final_phase::FINAL_PHASE;
 use quorate_checkers::history::{Builder, Event, EventType, History, Nanos, OpIndex, Process};
-use quorate_checkers::recovery::FINAL_PHASE;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Valid;
 use quorate_targets::api::kv::Session;

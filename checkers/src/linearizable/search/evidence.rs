@@ -22,17 +22,17 @@ pub struct Failure<S> {
 }
 
 impl<S> Failure<S> {
-    /// Replaces the index of each call, and each state.
-    pub(crate) fn map<T>(self, at: impl Fn(usize) -> usize, state: impl Fn(S) -> T) -> Failure<T> {
+    /// Replaces each state.
+    pub(crate) fn map<T>(self, state: impl Fn(S) -> T) -> Failure<T> {
         let placed =
-            |it: LinearizedCall<S>| LinearizedCall { call: at(it.call), state: state(it.state) };
-        let alternative = |it: Alternative<S>| Alternative {
-            state: state(it.state),
-            possible: it.possible.into_iter().map(&at).collect(),
-            impossible: it.impossible.into_iter().map(&at).collect(),
+            |it: LinearizedCall<S>| LinearizedCall { call: it.call, state: state(it.state) };
+        let alternative = |Alternative { state: old, possible, impossible }| Alternative {
+            state: state(old),
+            possible,
+            impossible,
         };
         Failure {
-            call: at(self.call),
+            call: self.call,
             order: self.order.into_iter().map(placed).collect(),
             alternatives: self.alternatives.into_iter().map(alternative).collect(),
             configurations: self.configurations,

@@ -88,14 +88,9 @@ impl Shape {
     }
 }
 
-/// Returns the kind of anomaly of a cycle with these edges.
-pub(super) fn classify(whys: &[DependencyKind]) -> Kind {
-    Shape::of(whys).kind(Level::of(whys), whys.iter().any(|why| why.is_predicate()))
-}
-
-/// Returns the kind of anomaly if it is open which of several cycles occurred. Only the mildest is
-/// certain: a severe name would blame a level that the history may satisfy.
-pub(in crate::transactions) fn classify_any(cycles: &[Vec<DependencyKind>]) -> Kind {
+/// Returns the kind of anomaly of a cycle. If it is open which of several occurred, only the
+/// mildest is certain: a severe name would blame a level that the history may satisfy.
+pub(in crate::transactions) fn classify(cycles: &[Vec<DependencyKind>]) -> Kind {
     let (shape, all) = (cycles.iter().map(|whys| Shape::of(whys)).max(), cycles.concat());
     shape.unwrap_or(Shape::G2).kind(Level::of(&all), all.iter().any(|why| why.is_predicate()))
 }

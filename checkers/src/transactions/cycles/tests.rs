@@ -22,7 +22,7 @@ fn all_kinds(pairs: &[(u32, u32, DependencyKind)], count: u32) -> KindSet {
                 let mixed = whys.contains(&DependencyKind::Process)
                     && whys.contains(&DependencyKind::Realtime);
                 if !mixed {
-                    *kinds = kinds.with(classify(&whys));
+                    *kinds = kinds.with(classify(std::slice::from_ref(&whys)));
                 }
             } else if *to > first && path.iter().all(|step| step.0 != *to) {
                 path.push((*to, *why));

@@ -98,7 +98,7 @@ impl Walker<'_> {
         let steps = steps.into_iter().rev().filter(|(_, why)| *why != DependencyKind::Link);
         let (txns, whys): (Vec<_>, Vec<_>) = steps.unzip();
         let (txns, whys) = if self.rules.adjacent { (txns, whys) } else { simple(txns, whys)? };
-        Some(Cycle { kind: classify(&whys), txns, dependencies: whys })
+        Some(Cycle { kind: classify(std::slice::from_ref(&whys)), txns, dependencies: whys })
     }
 }
 

@@ -3,7 +3,7 @@
 use super::facts::Arc;
 use crate::evidence::Evidence;
 use crate::models::Model;
-use crate::transactions::cycles::classify_any;
+use crate::transactions::cycles::classify;
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::options::CHECKER;
 use crate::transactions::solver::distinct;
@@ -42,7 +42,7 @@ pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Ano
         )
     };
     let kinds: Vec<_> = proof.iter().map(|of| of.iter().map(|arc| arc.kind).collect()).collect();
-    let (kind, ops) = (classify_any(&kinds).name(), table.events(txns.iter().copied()));
+    let (kind, ops) = (classify(&kinds).name(), table.events(txns.iter().copied()));
     let explanation = format!("Let {}. {text}", transactions.join("; "));
     let cases = Map::from_iter([("cases".into(), json!(cycles))]);
     let evidence = Evidence { proof: Some(text), ..cases.into() };

@@ -1,8 +1,8 @@
 //! Histories in a short notation, one event per line: `PROCESS TYPE F KEY VALUE [@NODE]`. The
 //! line `heal` begins the final phase.
 
+use quorate_checkers::final_phase::FINAL_PHASE;
 use quorate_checkers::history::{Event, EventType, History, Nanos, OpIndex, Process};
-use quorate_checkers::recovery::FINAL_PHASE;
 use quorate_checkers::value::Value;
 
 /// Parses a history. Each event takes one millisecond.

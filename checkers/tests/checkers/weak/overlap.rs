@@ -2,8 +2,8 @@
 //! another number, idle clients, reads at several nodes, with and without a final phase.
 
 use super::notation::make;
+use quorate_checkers::final_phase::FINAL_PHASE;
 use quorate_checkers::history::{Event, EventType, History, OpView, Process};
-use quorate_checkers::recovery::FINAL_PHASE;
 use quorate_checkers::value::Value;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -76,18 +76,15 @@ fn complete(
             plan.target, plan.workload
         )));
     }
-    // Its clients poll several logs at once, which only Maelstrom's protocol can express.
-    if plan.workload == "kafka" && file.is_some() {
-        let advice = "kafka is a workload of `quorate maelstrom`. Use the workload `log`";
-        return Err(usage_error(format!("{}: {advice}", plan.target)));
-    }
-    // Built-in clients would send a read instead of each of these operations.
-    let has_url = file.as_ref().is_some_and(|it| it.client_url().is_some());
-    if has_url
-        && plan.workload != "lin-kv"
-        && workloads::find(&plan.workload).is_ok_and(|it| it.api == workloads::MAELSTROM)
+    // Only Maelstrom's protocol can poll several logs at once. Built-in clients would send a read
+    // instead of each of its other operations, except those of `lin-kv`.
+    let is_foreign = plan.workload != "lin-kv"
+        && workloads::find(&plan.workload).is_ok_and(|it| it.api == workloads::MAELSTROM);
+    if file
+        .as_ref()
+        .is_some_and(|it| plan.workload == "kafka" || is_foreign && it.client_url().is_some())
     {
-        let advice = "needs a client command. With a URL, use `set`, `append` or `wr`";
+        let advice = "is a workload of `quorate maelstrom`. Use the workload `log`, `set` or `wr`";
         return Err(usage_error(format!("{}: {} {advice}", plan.target, plan.workload)));
     }
     draw_faults(&mut plan, file.as_ref(), args)?;

@@ -138,15 +138,6 @@ impl FaultKind {
     /// them, and must be the last in the list above.
     pub const ALL: &[FaultKind] = FaultKind::KNOWN.split_at(FaultKind::Slow as usize).0;
 
-    /// Parses a comma-separated list; `none` is the empty list. The result is sorted and has no
-    /// duplicates.
-    pub fn parse_list(text: &str) -> Result<Vec<FaultKind>, String> {
-        let names: Vec<&str> = text.split(',').collect();
-        let mut kinds = FaultKind::of_names(&names)?;
-        kinds.sort_unstable();
-        Ok(kinds)
-    }
-
     /// Returns the kinds with these names, in the given order and without duplicates. The name
     /// `none` means no kinds and cannot be combined with others.
     pub fn of_names<S: AsRef<str>>(names: &[S]) -> Result<Vec<FaultKind>, String> {
@@ -193,8 +184,8 @@ mod tests {
     #[test]
     fn fault_lists_are_parsed() {
         use FaultKind::{Kill, Partition};
-        assert_eq!(FaultKind::parse_list("kill, partition,kill"), Ok(vec![Partition, Kill]));
-        assert_eq!(FaultKind::parse_list("none"), Ok(vec![]));
+        assert_eq!(FaultKind::of_names(&["kill", " partition", "kill"]), Ok(vec![Kill, Partition]));
+        assert_eq!(FaultKind::of_names(&["none"]), Ok(vec![]));
         for kind in FaultKind::ALL.iter().copied() {
             assert_eq!(kind.name().parse(), Ok(kind));
         }
@@ -202,14 +193,14 @@ mod tests {
 
     #[test]
     fn unknown_faults_are_rejected_with_the_available_ones() {
-        let error = FaultKind::parse_list("partiton").unwrap_err();
+        let error = FaultKind::of_names(&["partiton"]).unwrap_err();
         assert_eq!(
             error,
             "unknown fault `partiton`; did you mean `partition`? \
              Available: partition, packet, pause, kill, power, clock, none"
         );
-        assert!(!FaultKind::parse_list("earthquake").unwrap_err().contains("did you"));
-        assert!(FaultKind::parse_list("none,kill").unwrap_err().contains("cannot be combined"));
-        assert!(FaultKind::parse_list("kill,,pause").is_err());
+        assert!(!FaultKind::of_names(&["earthquake"]).unwrap_err().contains("did you"));
+        assert!(FaultKind::of_names(&["none", "kill"]).unwrap_err().contains("cannot be combined"));
+        assert!(FaultKind::of_names(&["kill", "", "pause"]).is_err());
     }
 }

@@ -224,12 +224,8 @@ impl Client {
             _ => return Err(CallError::unsupported()),
         };
         let count: redis::Value = self.run(redis::cmd(name).arg(key).arg(argument), true).await?;
-        let done = store::Response::Done { token: None };
-        Ok(if name == "SREM" {
-            store::Response::removed(count != redis::Value::Int(0))
-        } else {
-            done
-        })
+        let is_absent = name == "SREM" && count == redis::Value::Int(0);
+        Ok(store::Response::removed(!is_absent))
     }
 
     async fn txn(&mut self, ops: Vec<txn::MicroOp>) -> Result<txn::Response, CallError> {
