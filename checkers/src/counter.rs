@@ -55,13 +55,14 @@ pub fn check(history: &History) -> CheckerReport {
     let Some(initial) = sum(history.initial()) else {
         return CheckerReport::unknown("the initial value is not a 64-bit integer".to_owned());
     };
-    let partition = history.by_key();
+    let (partition, mut supported) = (history.by_key(), true);
     for group in partition.groups() {
         let odd = first_unsupported(&group, &mut findings);
         let reads = results(group.ops(), "read");
         let reads: Vec<_> = reads.filter_map(|(op, value)| Some((op, sum(value)?))).collect();
         within_bounds(&group, initial, &reads, odd, &mut totals, &mut findings);
         if odd.is_some() {
+            supported = false;
             continue;
         }
         let possible = Possible::of(&group, initial);
@@ -98,7 +99,7 @@ pub fn check(history: &History) -> CheckerReport {
             }
         }
     }
-    if unfinished.is_none() && totals.finals == 0 {
+    if supported && unfinished.is_none() && totals.finals == 0 {
         findings.undecided(|| "no read of the final phase was answered".to_owned());
     }
     findings.detail("reads", totals.reads);

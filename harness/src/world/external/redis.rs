@@ -224,8 +224,7 @@ impl Client {
             _ => return Err(CallError::unsupported()),
         };
         let count: redis::Value = self.run(redis::cmd(name).arg(key).arg(argument), true).await?;
-        let is_absent = name == "SREM" && count == redis::Value::Int(0);
-        Ok(store::Response::removed(!is_absent))
+        Ok(store::Response::removed(name != "SREM" || count != redis::Value::Int(0)))
     }
 
     async fn txn(&mut self, ops: Vec<txn::MicroOp>) -> Result<txn::Response, CallError> {
