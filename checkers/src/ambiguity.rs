@@ -1,7 +1,7 @@
 //! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
 use crate::findings::missing_argument;
-use crate::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
+use crate::history::{ADDS, ASKS, EventType, History, OpIndex, OpView, TAKES};
 use crate::invariants::{encoded_change, feed, is_log, polled_values};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
@@ -139,12 +139,14 @@ fn wrapped_values(history: &History) -> Option<String> {
     ))
 }
 
-/// Checks whether an item of an added list was found by itself, and no such list as a whole; or
+/// Checks whether an item of an added list was found or removed by itself, and no such list; or
 /// whether the same holds for removed lists and added items.
 fn may_have_batches(history: &History) -> bool {
     let arguments = |verbs: &'static [&str]| {
-        let ops = history.ops().filter(|op| verbs.contains(&op.verb()) && !op.lacks_invocation());
-        ops.map(|op| op.input())
+        let ops = history.ops().filter(|op| !op.lacks_invocation());
+        ops.flat_map(|op| accesses(&op, op.input()))
+            .filter(|it| verbs.contains(&it.0))
+            .map(|it| it.2)
     };
     let is_split = |verbs, items: &mut dyn Iterator<Item = &Value>| {
         let lists: BTreeSet<_> = arguments(verbs).filter_map(Value::as_items).collect();
@@ -154,12 +156,20 @@ fn may_have_batches(history: &History) -> bool {
     };
     let found = history.ops().filter_map(|op| match (op.verb(), op.output()?) {
         ("read" | "drain", result) => result.as_items(),
-        ("contains", Value::Bool(true)) => Some(std::slice::from_ref(op.input())),
+        ("contains", _) if linearizable::success(&op) == Some(true) => {
+            Some(std::slice::from_ref(op.input()))
+        }
         (f, result) => {
             (ASKS.contains(&f) && !result.is_null()).then_some(std::slice::from_ref(result))
         }
     });
-    is_split(&ADDS, &mut found.flatten()) || is_split(&["remove"], &mut arguments(&ADDS))
+    let steps = history.ops().filter_map(|op| Some(accesses(&op, op.output()?))).flatten();
+    let lists = steps
+        .filter(|it| it.1.is_some() && matches!(it.0, "r" | "read"))
+        .filter_map(|it| it.2.as_items());
+    is_split(&ADDS, &mut found.chain(lists).flatten().chain(arguments(&["remove"])))
+        || is_split(&["remove"], &mut arguments(&ADDS))
+        || is_split(&["send"], &mut polled_values(history))
 }
 
 /// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.
@@ -291,6 +301,22 @@ fn used_keys(history: &History) -> BTreeSet<&Value> {
 
 /// Returns a function that describes an operation on another key that may have caused an anomaly.
 pub fn change_of_other_keys(history: &History) -> impl Fn(&Anomaly) -> Option<String> {
+    let find = find_foreign_change(history);
+    move |anomaly| {
+        let change = find(&anomaly.ops, anomaly.checker != linearizable::CHECKER);
+        let change = change.filter(|_| anomaly.checker != recovery::CHECKER)?;
+        let (f, at) = (change.f(), change.invoke.index);
+        Some(format!(
+            "`{f}` at index {at} may concern other keys. Record it for each key, or leave it out"
+        ))
+    }
+}
+
+/// Returns a function that finds an operation on another key that may have changed the results of
+/// some events. Its second argument says whether operations may take effect after they ended.
+pub fn find_foreign_change<'h>(
+    history: &'h History,
+) -> impl Fn(&[OpIndex], bool) -> Option<OpView<'h>> {
     let harmless = ["acquire", "crash", "init", "keys", "mget", "ping", "release", "scan", "size"];
     let asks = |f: &str| ASKS.contains(&f) || f == "contains";
     let has_unnamed = history.ops().any(|op| op.key().is_none() && asks(op.verb()));
@@ -330,14 +356,12 @@ pub fn change_of_other_keys(history: &History) -> impl Fn(&Anomaly) -> Option<St
             changes.entry(Some(key)).or_insert(op);
         }
     }
-    move |anomaly| {
-        let ops = history.ops_at(&anomaly.ops);
+    move |events, is_weak| {
+        let ops = history.ops_at(events);
         let keys: BTreeSet<_> = ops.iter().map(OpView::key).collect();
         let change = keys.iter().chain([&None]).filter_map(|key| changes.get(key)).find(|change| {
             !keys.contains(&change.key()) && ops.iter().any(|op| !op.precedes(change))
         });
-        // Without real time, it may take effect late.
-        let is_weak = anomaly.checker != linearizable::CHECKER;
         let is_late = is_weak && ops.iter().any(|op| op.output() == Some(history.initial()));
         let is_own = |it: &OpView<'_>| ops.iter().all(|op| op.process() == it.process());
         let change = change.or(setup.as_ref().filter(|it| is_late && !is_own(it)));
@@ -347,11 +371,6 @@ pub fn change_of_other_keys(history: &History) -> impl Fn(&Anomaly) -> Option<St
         let spans = |op: &OpView<'_>| {
             op.key().and_then(Value::as_list).unwrap_or_default().iter().any(|it| used.contains(it))
         };
-        let change = change.or_else(|| ops.iter().find(|op| spans(op)));
-        let change = change.filter(|_| anomaly.checker != recovery::CHECKER)?;
-        let (f, at) = (change.f(), change.invoke.index);
-        Some(format!(
-            "`{f}` at index {at} may concern other keys. Record it for each key, or leave it out"
-        ))
+        change.or_else(|| ops.iter().find(|op| spans(op))).copied()
     }
 }

@@ -103,12 +103,6 @@ pub enum WriteError {
 }
 
 impl Format {
-    /// Returns whether histories can be written in this format. All formats can be read.
-    pub fn is_written(self) -> bool {
-        use Format::{Edn, ElleJson, JepsenLog, Jsonl, KvLog};
-        matches!(self, Jsonl | Edn | ElleJson | JepsenLog | KvLog)
-    }
-
     /// Returns the format with this name.
     pub fn from_name(name: &str) -> Option<Format> {
         Format::ALL.into_iter().find(|format| format.name() == name)
@@ -142,8 +136,10 @@ impl Format {
         if named == Some(Format::Dbcop) {
             return named;
         }
-        if head.len() >= 9 && head[0] == b'S' && matches!(head.get(9), None | Some(b'R' | b'W')) {
-            return Some(Format::Cobra); // No text begins like this.
+        let is_binary =
+            head.get(1..9).is_some_and(|id| id.iter().any(|it| !(b' '..=b'~').contains(it)));
+        if is_binary && head[0] == b'S' && matches!(head.get(9), None | Some(b'R' | b'W')) {
+            return Some(Format::Cobra);
         }
         let head = String::from_utf8_lossy(head);
         let mut rest = head.trim_start_matches('\u{feff}').trim_start();

@@ -132,7 +132,8 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
         findings.give_up(why);
     }
     let unclear = || money::unexplained_read(&facts).or_else(|| effects::undated(&facts));
-    if let Some(why) = facts.missing().or(unfinished).or_else(unclear) {
+    let why = facts.missing().or(unfinished).or_else(unclear);
+    if let Some(why) = why.or_else(|| liveness::undated(&facts)) {
         findings.undecided(|| why);
     }
     findings.report(1, "")

@@ -92,8 +92,6 @@ pub struct Sources<'a> {
     pub log_lines: &'a [LogLine],
     /// The causes of the violation, if `quorate why` has looked for them.
     pub explanation: Option<&'a Explanation>,
-    /// Whether the nodes were simulated. If so, a clock fault outlasts the crash of its node.
-    pub simulated: bool,
 }
 
 impl Sources<'_> {
@@ -170,6 +168,5 @@ pub fn of_history(history: &History, verdict: &Verdict) -> String {
         logs: &[],
         log_lines: &[],
         explanation: None,
-        simulated: false,
     })
 }

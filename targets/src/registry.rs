@@ -336,11 +336,6 @@ impl Target {
         if is_spanner { &SPANNER } else { self }
     }
 
-    /// Checks whether workloads that use this API can run on the target.
-    pub fn has_api(&self, api: &str) -> bool {
-        self.api == api || self.more_apis.contains(&api)
-    }
-
     /// Returns the options of a workload that have another default on this target.
     pub fn defaults(&self, workload: &str) -> BTreeMap<String, String> {
         let all = self.info.workload_defaults.iter();

@@ -326,6 +326,11 @@ impl Generator for FinalPhase {
                 self.failure_ended = now;
                 pause(self.progress, now)
             }
+            // The client has not had its turn yet.
+            Progress::Partial if open.task.asks_all_clients() => {
+                open.asked.remove(&thread);
+                Duration::ZERO
+            }
             Progress::Same | Progress::Partial => {
                 open.answers = if open.quiet.is_some() { open.answers + 1 } else { 1 };
                 let since = *open.quiet.get_or_insert(now);

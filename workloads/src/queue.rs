@@ -44,8 +44,6 @@ pub const OPTIONS: &[OptionSpec] = &[QUEUES, DEAD_LETTERS, ENQUEUE, DEQUEUE];
 
 /// The minimum number of clients that empty a queue in the final phase.
 const CLIENTS_MIN: usize = 4;
-/// One operation in this many returns the dead letters, as long as messages are missing.
-const REDRIVE_ONE_IN: u32 = 8;
 
 /// The queue workload.
 #[derive(Debug)]
@@ -105,7 +103,7 @@ impl Workload for Queue {
                 take: Invocation::new("dequeue").key(key.clone()).at(*node),
                 missing: Arc::clone(&missing),
                 redrive: self.dead_letters,
-                turn: 0,
+                is_stalled: false,
             };
             nodes.map(|node| Box::new(drain(node)) as Box<dyn Task>).collect::<Vec<_>>()
         };
@@ -151,20 +149,19 @@ struct Drain {
     missing: Arc<Mutex<BTreeSet<Value>>>,
     /// Whether dead letters are moved back.
     redrive: bool,
-    /// The number of operations.
-    turn: u32,
+    /// Whether the last operation was a dequeue that brought no message.
+    is_stalled: bool,
 }
 
 impl Task for Drain {
     fn next(&mut self, _: Process) -> Invocation {
-        self.turn += 1;
-        // Early, because a queue whose dequeues wait gets only a few turns.
-        let redrives = self.redrive && self.turn % REDRIVE_ONE_IN == 2;
-        Invocation { f: if redrives { "redrive" } else { "dequeue" }.into(), ..self.take.clone() }
+        let f = if self.redrive && self.is_stalled { "redrive" } else { "dequeue" };
+        Invocation { f: f.into(), ..self.take.clone() }
     }
 
     fn update(&mut self, event: &Event) -> Progress {
         let mut missing = self.missing.lock().unwrap_or_else(PoisonError::into_inner);
+        self.is_stalled = event.f.as_str() == "dequeue" && event.value.is_null();
         match (event.kind, &event.value) {
             (EventType::Ok, Value::Null) if missing.is_empty() => Progress::Complete,
             (EventType::Ok, Value::Null) if event.f.as_str() == "redrive" => Progress::Partial,

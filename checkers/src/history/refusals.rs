@@ -112,8 +112,9 @@ impl History {
         for op in writes().filter(|op| op.written().is_null() && op.outcome != EventType::Fail) {
             deleted.entry(op.key()).or_insert(op.invoke.time());
         }
+        let is_timed = LazyCell::new(|| self.has_real_time() && self.in_order_of_times().is_none());
         let may_follow = |op: &OpView<'_>| {
-            let end = op.complete.filter(|_| op.outcome != EventType::Info && self.has_real_time());
+            let end = op.complete.filter(|_| op.outcome != EventType::Info && *is_timed);
             deleted.get(&op.key()).is_some_and(|at| end.is_none_or(|end| *at <= end.time()))
         };
         let read = || self.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());

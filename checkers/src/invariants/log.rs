@@ -76,7 +76,8 @@ pub fn check(history: &History) -> CheckerReport {
     fates::check(&steps, &readings, &mut findings);
     cycles::check(&steps, &mut findings);
     // The send to one database may look like a retry that makes up for a loss in another.
-    let has_retries = steps.messages.iter().any(|message| message.sends > 1);
+    let has_retries =
+        steps.messages.iter().any(|it| it.sends + u32::from(it.refused.is_some()) > 1);
     if (has_retries || !findings.figures.found.is_empty()) && steps.mixes_keys() {
         let why = "operations with different values of `key` may use logs of the same name; check \
                    one key at a time";

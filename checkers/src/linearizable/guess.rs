@@ -245,7 +245,7 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let tries = history.ops().any(|op| success(&op).is_some());
     let may_be_lock = may_be_held && (may_name_holders && !history.is_excerpt() || !counts);
     // The first release of an excerpt may be that of an earlier holder.
-    let had_holder = may_name_holders && !may_be_held && history.is_excerpt();
+    let had_holder = may_name_holders && history.is_excerpt();
     // Unless a release has filled it, a semaphore has no such number to return.
     let has_token = !counts
         && first("release").all(|op| op.output().is_none() || Some(op.invoke.index) > acquired)

@@ -59,14 +59,14 @@ pub(crate) fn undecided(algorithm: Algorithm, why: Unknown) -> KeyReport {
 }
 
 /// Returns the first violation among the reports on independent parts, or else the first that is
-/// undecided, or else any. Parts after a violation are not checked.
-pub(crate) fn worst<T>(reports: impl Iterator<Item = T>, outcome: fn(&T) -> &Outcome) -> Option<T> {
-    let mut worst = None;
+/// undecided, or else any. Parts after a violation are not checked. `algorithm` is the default.
+pub(crate) fn worst(reports: impl Iterator<Item = KeyReport>, algorithm: Algorithm) -> KeyReport {
+    let mut worst = decided(algorithm, None);
     for report in reports {
-        match (worst.as_ref().map(outcome), outcome(&report)) {
-            (_, Outcome::Violation) => return Some(report),
-            (Some(Outcome::Unknown(_)), _) => {}
-            _ => worst = Some(report),
+        match (&worst.outcome, &report.outcome) {
+            (_, Outcome::Violation) => return report,
+            (Outcome::Unknown(_), _) => {}
+            _ => worst = report,
         }
     }
     worst

@@ -20,7 +20,7 @@ use crate::value::Value;
 use std::cmp::Reverse;
 
 /// A value with the operations that wrote or read it. Operations are positions in
-/// [`History::operations`].
+/// `History::operations`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Chain {
     /// The value.
@@ -59,7 +59,7 @@ pub struct Precedence {
     early: Option<(usize, usize)>,
 }
 
-/// The reason why there is no linearization. Operations are positions in [`History::operations`].
+/// The reason why there is no linearization. Operations are positions in `History::operations`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NoOrder {
     /// A read returned a value that was never written.

@@ -10,7 +10,7 @@
 use super::Outcome;
 use super::by_model::{ModelCalls, malformed_output};
 use super::call::Call;
-use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
+use super::key::{Algorithm, KeyContext, KeyReport, worst};
 use super::objects::{bit, has_error, name, no_errors, numeric_functions, set_operation};
 use super::options::Unknown;
 use super::values::Numbers;
@@ -81,7 +81,7 @@ fn check_with(
     });
     let state = |present: &bool| if *present { "in the set" } else { "not in the set" }.into();
     let reports = elements.into_iter().map(|element| element.search(context, &Membership, state));
-    Ok(worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Intervals, None)))
+    Ok(worst(reports, Algorithm::Intervals))
 }
 
 type ElementCall = Call<MembershipInput, MembershipOutput>;

@@ -6,7 +6,7 @@
 //! updates", 1979.)
 
 use super::by_model::{ModelCalls, unsupported};
-use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
+use super::key::{Algorithm, KeyContext, KeyReport, worst};
 use super::options::Unknown;
 use super::values::ValueGroups;
 use crate::final_phase::key_text;
@@ -27,8 +27,7 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         Json::Object(registers.iter().map(|(key, value)| (key_text(key), value.into())).collect())
     };
     let reports = groups.iter().map(|calls| calls.search(context, &model, state));
-    let worst = worst(reports, |report| &report.outcome);
-    let mut report = worst.unwrap_or(decided(Algorithm::Search, None));
+    let mut report = worst(reports, Algorithm::Search);
     // The type shows that operations before an excerpt, or other initial values, may explain it.
     if let Some(anomaly) = &mut report.anomaly
         && let Some(op) = anomaly.ops.first().and_then(|at| context.history.op_at(*at))

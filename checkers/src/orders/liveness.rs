@@ -30,6 +30,14 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     open.collect()
 }
 
+/// Names an open order without times, which may have been placed before or after the wait.
+pub(super) fn undated(facts: &OrderHistory<'_>) -> Option<String> {
+    let is_timed = facts.book?.invoke.is_timed();
+    let is_dated = |order: &Order<'_>| is_timed && order.moves.iter().any(|it| it.at != 0);
+    let (id, _) = facts.orders.iter().find(|(_, it)| it.end() == "open" && !is_dated(it))?;
+    Some(format!("order {id} is open, and no time shows whether it was placed after the drain"))
+}
+
 /// Returns whether an order existed before the `drain` began. The times in the `book` are uncertain
 /// by as long as it took.
 fn is_older(order: &Order<'_>, drain: &OpView<'_>, book: &OpView<'_>) -> bool {

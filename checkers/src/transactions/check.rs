@@ -69,18 +69,22 @@ pub fn check_until(
     report
 }
 
-/// Applies the rules for keys. If registers pass, a brief search decides, unless it gives up.
+/// Searches briefly for an order of the versions of registers. If that fails, the rules decide.
 fn refute(history: &History, options: &Options, stop: &(dyn Fn() -> bool + Sync)) -> CheckerReport {
-    let mut options = Options { if_order_unknown: IfOrderUnknown::Pass, ..options.clone() };
-    let mut by_rules = check_until(history, &options, stop);
-    if by_rules.valid == Valid::False || options.workload != Some(Workload::Register) {
-        return by_rules;
+    let mut search = Options { if_order_unknown: IfOrderUnknown::Search, ..options.clone() };
+    if options.workload != Some(Workload::Register) {
+        // The models imply the rules, so lists need no second check.
+        search.keys.linearizable &= options.workload != Some(Workload::Append);
+        return check_until(history, &search, stop);
     }
-    (options.if_order_unknown, options.choices) = (IfOrderUnknown::Search, 0);
-    options.steps = options.steps.min(STEPS_OTHERS);
-    let searched = check_until(history, &options, stop);
-    by_rules.why.get_or_insert_with(|| BY_RULES.to_owned());
-    if searched.valid == Valid::Unknown { by_rules } else { searched }
+    (search.choices, search.steps) = (0, options.steps.min(STEPS_OTHERS));
+    let searched = check_until(history, &search, stop);
+    if searched.valid != Valid::Unknown {
+        return searched;
+    }
+    let rules = Options { if_order_unknown: IfOrderUnknown::Pass, ..options.clone() };
+    let by_rules = check_until(history, &rules, stop);
+    CheckerReport { why: by_rules.why.or_else(|| Some(BY_RULES.to_owned())), ..by_rules }
 }
 
 /// Leaves those models undecided whose violations are not certain. Deletes that found no row may

@@ -4,6 +4,7 @@
 #[path = "history_support/objects.rs"]
 mod objects;
 
+use crate::history_support::WRITTEN;
 use quorate_checkers::format::{Format, Options, WriteError, read, write};
 use quorate_checkers::history::{Event, EventView, History, Process};
 use quorate_checkers::linearizable::{self, ModelKind};
@@ -40,7 +41,7 @@ fn conversion_preserves_the_history_or_reports_losses() {
     let mut said = [0; Format::ALL.len()];
     for seed in 0..ROUNDS {
         let history = objects::history(&mut ChaCha8Rng::seed_from_u64(seed));
-        for (at, format) in Format::ALL.into_iter().enumerate().filter(|(_, f)| f.is_written()) {
+        for (at, format) in WRITTEN.into_iter().enumerate() {
             let mut text = Vec::new();
             let lost = match write(&mut text, format, &history) {
                 Ok(lost) => lost,

@@ -1,7 +1,7 @@
 //! Checks that reading a written history returns the same history in every format, and that no
 //! input makes a reader panic.
 
-use crate::history_support::{assert_same, edn_values, histories, json_values, names};
+use crate::history_support::{WRITTEN, assert_same, edn_values, histories, json_values, names};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_checkers::format::{Format, Options, read, write};
@@ -73,8 +73,7 @@ fn kv_histories() -> impl Strategy<Value = History> {
 
 /// Returns valid files of various formats, truncated or with some bytes changed.
 fn damaged() -> impl Strategy<Value = (Format, Vec<u8>)> {
-    let written: Vec<Format> =
-        Format::ALL.into_iter().filter(|format| format.is_written()).collect();
+    let written: Vec<Format> = WRITTEN.to_vec();
     let format = proptest::sample::select(written);
     let history = histories(edn_values(), names(), 12);
     let damage = vec((any::<prop::sample::Index>(), any::<u8>(), 0_u8..3), 0..4);
@@ -160,8 +159,14 @@ proptest! {
 }
 
 #[test]
+fn a_text_is_not_taken_for_a_log_of_cobra() {
+    assert_ne!(Format::detect("log", b"Starting Redis\n"), Some(Format::Cobra));
+    assert_eq!(Format::detect("log", b"S\0\0\0\0\0\0\0\x01R"), Some(Format::Cobra));
+}
+
+#[test]
 fn empty_history_is_the_same_in_every_format() {
-    for format in Format::ALL.into_iter().filter(|format| format.is_written()) {
+    for format in WRITTEN {
         let history = again(&History::default(), format);
         assert_eq!((history.events().len(), history.operations().len()), (0, 0));
         assert_eq!(history.by_key().len(), 0);

@@ -60,9 +60,9 @@ impl Request {
                 request.claims.guarantees.push(&TIMESTAMPS);
             }
         }
-        match plan {
-            Some(plan) => request.claims = with_run(request.claims, plan),
-            None => request.starts_empty = false,
+        request.starts_empty &= plan.is_some() && !history.is_excerpt();
+        if let Some(plan) = plan {
+            request.claims = with_run(request.claims, plan);
         }
         Ok(request)
     }

@@ -9,7 +9,7 @@ use crate::plan::{Plan, duration};
 use crate::report;
 use crate::report::dot;
 use crate::run::results::VerdictFile;
-use crate::terminal::output::{self, STDOUT};
+use crate::terminal::output::{self, is_stdout};
 use crate::terminal::{out, summary};
 use crate::text;
 use crate::{errln, outln};
@@ -91,7 +91,7 @@ impl Args {
     /// Refuses wrong arguments before a long history is read.
     fn validate(&self) -> Result<()> {
         ensure!(self.threads != Some(0), usage_error("--threads must be at least 1"));
-        let printed = self.outputs().filter(|path| path.as_path() == Path::new(STDOUT)).count();
+        let printed = self.outputs().filter(|path| is_stdout(path)).count();
         ensure!(printed <= 1, usage_error("only one of --dot, --html and --minimal can be `-`"));
         let places: Vec<_> = self.outputs().flat_map(std::path::absolute).collect();
         let repeats = (1..places.len()).any(|at| places[..at].contains(&places[at]));
@@ -168,7 +168,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         }
     }
     match args.format {
-        _ if args.outputs().any(|path| path == Path::new(STDOUT)) => {}
+        _ if args.outputs().any(|path| is_stdout(path)) => {}
         Format::Json => match run {
             Some((plan, folder)) => out::json(&VerdictFile::of(verdict, plan, folder))?,
             None => out::json(verdict)?,

@@ -114,7 +114,7 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
         output::write(file, |out| Ok(write!(out, "{}", page::render(&comparison))?))?;
     }
     match format {
-        _ if file == Some(Path::new(output::STDOUT)) => {}
+        _ if file.is_some_and(output::is_stdout) => {}
         Format::Json => out::json(&comparison.to_json())?,
         Format::Text => {
             text::print(&comparison);
@@ -182,7 +182,9 @@ fn configurations(text: &str) -> Result<Vec<Configuration>> {
     // The pieces of a password would no longer be recognized as secret.
     let separators = |text: &str| text.matches([',', '=']).count();
     if text.contains("://") && separators(&secret::hide(text)) != separators(text) {
-        return Err(error("in a password, write `,` as %2C and `=` as %3D".to_owned()));
+        return Err(error(
+            "in a password, write `,` as %2C and `=` as %3D; or put its URL last".into(),
+        ));
     }
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let (target, option) = match options_of(part) {

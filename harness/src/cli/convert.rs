@@ -4,7 +4,7 @@ use super::input::format_named;
 use super::{usage_error, usage_error_from};
 use crate::checking::load;
 use crate::errln;
-use crate::terminal::output::{self, STDOUT};
+use crate::terminal::output::{self, is_stdout};
 use crate::text;
 use anyhow::{Context, Result};
 use flate2::Compression;
@@ -45,7 +45,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let loaded = load::load_path(&args.input, args.from)?;
     loaded.print_notes();
     write_as(&args.output, &loaded.history, to)?;
-    if args.output != Path::new(STDOUT) {
+    if !is_stdout(&args.output) {
         let events = text::count_plain(loaded.history.events().len(), "event");
         errln!("{events} written to {} as {to}", args.output.display());
     }

@@ -11,10 +11,9 @@ use crate::plan::nemesis::FaultKind;
 use crate::plan::{catalog, command, duration};
 use crate::run::results::{self, file};
 use crate::run::{FinishedRun, Run};
-use crate::terminal::interrupt;
 use crate::terminal::out::{self, Style};
 use crate::terminal::progress::Progress;
-use crate::terminal::summary;
+use crate::terminal::{interrupt, output, summary};
 use crate::text;
 use crate::{errln, outln};
 use anyhow::{Context, Result, ensure};
@@ -135,6 +134,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let shard = if args.shard.is_some() { args.shard } else { Shard::from_environment()? };
     let options = options(args, target, shard.unwrap_or(Shard::WHOLE))?;
     if shard.is_none() {
+        output::create_folder(&args.output.results)?;
         return report(args, &simulate(args, &options)?, None);
     }
     // Written first, so that a shard that is killed leaves no results of an earlier hunt behind.
@@ -164,7 +164,7 @@ fn simulate(args: &Args, options: &Options) -> Result<Findings> {
 fn report(args: &Args, findings: &Findings, record: Option<&Record>) -> Result<ExitCode> {
     let part = record.map(|record| record.part).filter(|part| *part != Shard::WHOLE);
     let saved = if part.is_some() { Ok(Vec::new()) } else { save_failures(args, &findings.tally) };
-    // The commands of the failures are enough to repeat them, and the hunt may have taken hours.
+    // Most failures can be repeated from their commands, and the hunt may have taken hours.
     let saved = saved.inspect_err(|error| errln!("quorate: {error:#}")).unwrap_or_default();
     match args.output.format {
         Format::Json => out::json(&as_json(findings, &saved, record))?,

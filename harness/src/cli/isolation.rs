@@ -84,7 +84,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         output::write(path, |out| Ok(write!(out, "{}", levels::page(&table))?))?;
     }
     match (&args.show, args.format) {
-        _ if args.html == Some(PathBuf::from(output::STDOUT)) => {}
+        _ if args.html.as_deref().is_some_and(output::is_stdout) => {}
         (Some(name), Format::Text) => outln!("{}", levels::transcripts(&table, name).trim_end()),
         (_, Format::Text) => outln!("{}", levels::text(&table).trim_end()),
         (_, Format::Json) => out::json(&table)?,

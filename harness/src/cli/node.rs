@@ -94,6 +94,7 @@ pub fn main(args: Args) -> Result<ExitCode> {
     options.parent = args.parent;
     target.validate(&options.members, &options.bugs, &options.options).map_err(usage_error)?;
     tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(false).init();
-    registry::host(&options)?;
+    registry::host(&options)
+        .map_err(|it| if it.is_usage() { usage_error_from(it) } else { it.into() })?;
     Ok(ExitCode::SUCCESS)
 }

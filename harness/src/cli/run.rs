@@ -185,7 +185,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         }
         let done = args.options.output.run_and_print(args.resolve(&args.options)?)?;
         results.add(&done.plan.name(), &done.plan, &done);
-        args.keep(&done)?;
+        args.keep(&done);
         Ok(exit_code(done.verdict.valid))
     })
 }
@@ -220,18 +220,18 @@ impl Args {
         Run::new(plan, file)
     }
 
-    /// Saves the plan of an invalid run, if the user wants that.
-    fn keep(&self, done: &FinishedRun) -> Result<()> {
+    /// Saves the plan of an invalid run, if requested. Errors must not hide the verdict.
+    fn keep(&self, done: &FinishedRun) {
         let Some(folder) = self.keep.as_ref().filter(|_| done.verdict.valid == Valid::False) else {
-            return Ok(());
+            return;
         };
         let start = done.folder.file_name().unwrap_or_default().to_string_lossy();
         let path = folder.join(format!("{}-{start}.json", done.plan.name()));
-        results::write_json(&path, &done.plan)?;
-        if self.options.output.format == Format::Text {
+        if let Err(error) = results::write_json(&path, &done.plan) {
+            crate::errln!("warning: {error:#}");
+        } else if self.options.output.format == Format::Text {
             outln!("plan kept in {}", path.display());
         }
-        Ok(())
     }
 }
 

@@ -4,16 +4,15 @@ use super::input::Input;
 use super::{Format, usage_error};
 use crate::checking;
 use crate::checking::load;
+use crate::outln;
 use crate::run::results;
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
 use crate::text;
-use crate::{errln, outln};
 use anyhow::{Result, ensure};
-use quorate_checkers::ambiguity::change_of_other_keys;
+use quorate_checkers::ambiguity::find_foreign_change;
 use quorate_checkers::history::{EventType, EventView, History, OpIndex, jsonl};
 use quorate_checkers::value::Value;
-use quorate_checkers::verdict::Anomaly;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -28,7 +27,7 @@ const AROUND: u32 = 10;
 pub struct Args {
     /// A run folder or a history file (`-` is stdin) [default: results/latest]
     run: Option<PathBuf>,
-    /// Only events of this key
+    /// Only events of this key, and the first operation on other keys that may have changed it
     #[arg(long)]
     key: Option<String>,
     /// Only events of this client (the field `process`), or `nemesis` for the faults
@@ -103,11 +102,19 @@ fn pick<'a>(args: &Args, history: &'a History) -> Result<Vec<EventView<'a>>> {
         let why = format!("the history has {}", text::count_plain(len, "event"));
         return Err(usage_error(format!("--around {index} is out of range: {why}")));
     }
+    let has_key = |event: &EventView<'_>| key(history, *event).map(text::plain) == args.key;
+    // Without an operation such as `flushall`, a check of this key would raise a false alarm.
+    let foreign = args.key.as_ref().and_then(|_| {
+        let own: Vec<_> = history.events().iter().filter(has_key).map(|it| it.index).collect();
+        find_foreign_change(history)(&own, true).map(|op| op.invoke.index)
+    });
+    let is_foreign =
+        |at| foreign.is_some_and(|it| history.op_at(at).is_some_and(|op| op.invoke.index == it));
     Ok(history
         .events()
         .iter()
         .filter(|event| args.around.is_none_or(|index| event.index.0.abs_diff(index) <= AROUND))
-        .filter(|event| args.key.is_none() || key(history, *event).map(text::plain) == args.key)
+        .filter(|event| args.key.is_none() || has_key(event) || is_foreign(event.index))
         .filter(|event| args.process.as_ref().is_none_or(|p| event.process().to_string() == *p))
         .filter(|event| args.f.as_ref().is_none_or(|f| event.f().as_str() == f))
         .filter(|event| args.kind.as_ref().is_none_or(|kind| event.kind().name() == kind))
@@ -122,12 +129,8 @@ fn key<'a>(history: &'a History, event: EventView<'a>) -> Option<&'a Value> {
 fn print_events(args: &Args, history: &History, events: &[EventView<'_>]) -> Result<()> {
     let (format, picture) = (args.format, args.around.is_some());
     let whole_key = !picture && [&args.process, &args.f, &args.kind] == [&None; 3];
-    let selected = Anomaly::of("", "", String::new(), events.iter().map(|it| it.index).collect());
-    let doubt = args.key.as_ref().and_then(|_| change_of_other_keys(history)(&selected));
-    if let Some(why) = &doubt {
-        errln!("warning: a check of this key alone may be wrong: {why}");
-    }
-    let mut first = history.first_of_selection(events, whole_key && doubt.is_none());
+    let is_alone = || events.iter().all(|it| key(history, *it).map(text::plain) == args.key);
+    let mut first = history.first_of_selection(events, whole_key && is_alone());
     for event in events {
         match format {
             Format::Json => {

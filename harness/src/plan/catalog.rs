@@ -346,7 +346,9 @@ mod tests {
             for name in target.workloads {
                 let workload = workloads::find(name).unwrap();
                 if let Some(bundled) = target.bundled {
-                    assert!(bundled.has_api(workload.api), "{} cannot run {name}", target.name);
+                    let has_api =
+                        bundled.api == workload.api || bundled.more_apis.contains(&workload.api);
+                    assert!(has_api, "{} cannot run {name}", target.name);
                 }
             }
             for bug in target.bugs() {

@@ -197,8 +197,10 @@ fn pieces(sources: &Sources<'_>, end: u64) -> Vec<Piece> {
         }
         let time = event.time().0;
         let stops = |kind: &str| windows::inactivity(kind).is_some_and(|what| !what.stays_alive);
+        let is_simulated = sources.plan.is_some_and(crate::plan::Plan::is_simulated);
         let ends = match windows::fault_event(event.f()) {
-            FaultEvent::Begins(kind) => stops(&kind) && !sources.simulated,
+            // A simulated clock fault outlasts the crash of its node.
+            FaultEvent::Begins(kind) => stops(&kind) && !is_simulated,
             FaultEvent::Ends(kind) => kind == "clock",
             FaultEvent::Other => false,
         };

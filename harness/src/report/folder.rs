@@ -4,7 +4,7 @@ use super::anomalies::spans;
 use super::{Sources, log_lines, render, saga};
 use crate::plan::Plan;
 use crate::run::messages::{self, Message, WRITTEN_MAX};
-use crate::run::results::{self, Began, file};
+use crate::run::results::{self, file};
 use crate::world::cluster::logs;
 use anyhow::Result;
 use quorate_checkers::history::History;
@@ -31,7 +31,6 @@ pub fn write(folder: &Path, plan: &Plan, history: &History, verdict: &Verdict) -
         logs: &logs,
         log_lines: &log_lines,
         explanation: explanation.as_ref(),
-        simulated: Began::read(folder)?.is_none(),
     });
     results::write_text(&folder.join(file::REPORT), &page)
 }

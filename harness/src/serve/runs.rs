@@ -9,6 +9,7 @@ use crate::run::disk;
 use crate::run::results::{self, StoredVerdict, file};
 use crate::sync::locked;
 use quorate_checkers::verdict::Valid;
+use rayon::prelude::*;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
@@ -22,8 +23,6 @@ use std::time::SystemTime;
 const DEPTH_MAX: usize = 5;
 /// The maximum number of runs in the list.
 const RUNS_MAX: usize = 50_000;
-/// The number of threads that read runs.
-const READERS: usize = 4;
 
 /// A run in the list.
 #[derive(Debug, Default)]
@@ -62,13 +61,7 @@ impl Index {
             let cached = known.get(folder).filter(|(old, _)| *old == stamp).cloned();
             (folder.clone(), cached.unwrap_or_else(|| (stamp, Arc::new(row(root, folder)))))
         };
-        *known = std::thread::scope(|scope| {
-            let parts = folders.chunks(folders.len().div_ceil(READERS).max(1));
-            let parts =
-                parts.map(|part| scope.spawn(|| part.iter().map(&current).collect::<Vec<_>>()));
-            let parts: Vec<_> = parts.collect();
-            parts.into_iter().flat_map(|part| part.join().unwrap_or_default()).collect()
-        });
+        *known = folders.par_iter().map(current).collect();
         let mut rows: Vec<Arc<Row>> = known.values().map(|(_, row)| Arc::clone(row)).collect();
         rows.sort_by(|a, b| start(&b.path).cmp(start(&a.path)).then(a.path.cmp(&b.path)));
         Ok(rows)

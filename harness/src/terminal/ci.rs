@@ -7,7 +7,7 @@ use crate::run::FinishedRun;
 use crate::terminal::out::Style;
 use crate::terminal::{output, summary};
 use crate::text::visible;
-use crate::usage::{file_error, usage_error};
+use crate::usage::usage_error;
 use anyhow::{Result, ensure};
 use maud::{Markup, html};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -50,10 +50,12 @@ pub fn report<T>(
     junit: Option<&Path>,
     command: impl FnOnce(&mut Results) -> Result<T>,
 ) -> Result<T> {
-    let is_printed = junit == Some(Path::new(output::STDOUT));
+    let is_printed = junit.is_some_and(output::is_stdout);
     ensure!(!is_printed, usage_error("--junit needs a file, because the verdict goes to stdout"));
     let mut results = Results::default();
-    if let Some(path) = junit.filter(|path| !path.exists() || path.is_file()) {
+    let is_replaced =
+        |it: &&Path| *it != Path::new(output::STDERR) && (!it.exists() || it.is_file());
+    if let Some(path) = junit.filter(is_replaced) {
         path.parent().map_or(Ok(()), output::create_folder)?;
         write_junit(path, &[suite("quorate", 0.0, &[unloaded("the run did not end")])])?;
     }
@@ -62,7 +64,7 @@ pub fn report<T>(
         results.fail(error);
     }
     let written = junit.map_or(Ok(()), |path| write_junit(path, &results.suites));
-    let written = written.and_then(|()| append_summary(&results.summary.concat()));
+    append_summary(&results.summary.concat());
     ended.and_then(|ended| written.map(|()| ended))
 }
 
@@ -115,8 +117,8 @@ fn cases(verdict: &Verdict, describe: &dyn Fn(&Anomaly) -> String) -> Vec<(Strin
     let load = failed.map_or_else(|| (LOAD.to_owned(), Outcome::Passed), unloaded);
     let others = reports().filter(|(name, _)| !is_load(name)).map(|(name, report)| {
         let outcome = match (report.valid, report.why.clone()) {
-            (Valid::True, None) => Outcome::Passed,
-            (Valid::True, Some(why)) => Outcome::Skipped(why),
+            (Valid::True, Some(why)) if report.models.is_empty() => Outcome::Skipped(why),
+            (Valid::True, _) => Outcome::Passed,
             (_, why) => {
                 let anomaly = verdict.anomalies.iter().find(|anomaly| anomaly.checker == *name);
                 let details = anomaly.map(describe).unwrap_or_default();
@@ -163,13 +165,12 @@ fn write_junit(path: &Path, suites: &[Markup]) -> Result<()> {
 }
 
 /// Appends to the job's summary, if this is a job on GitHub.
-fn append_summary(text: &str) -> Result<()> {
-    let Some(path) = std::env::var_os(SUMMARY).filter(|path| !path.is_empty()) else {
-        return Ok(());
-    };
+fn append_summary(text: &str) {
+    let Some(path) = std::env::var_os(SUMMARY).filter(|path| !path.is_empty()) else { return };
     let file = fs::OpenOptions::new().append(true).create(true).open(&path);
-    let written = file.and_then(|mut file| file.write_all(text.as_bytes()));
-    written.map_err(|error| file_error(error, format!("cannot write to the file in {SUMMARY}")))
+    if let Err(error) = file.and_then(|mut file| file.write_all(text.as_bytes())) {
+        crate::errln!("warning: cannot write to the file in {SUMMARY}: {error}");
+    }
 }
 
 /// Returns a block of code in Markdown. Its fence is longer than any in the text.

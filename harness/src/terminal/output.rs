@@ -10,15 +10,21 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
-/// The file name that means stdout.
-pub const STDOUT: &str = "-";
+/// The file name that means stderr.
+pub const STDERR: &str = "/dev/stderr";
 
-/// Writes the file, or [`STDOUT`]. A bad path is an error of the user, a full disk is not.
+/// Checks whether a file name means stdout. The device may lead to a log, which must stay.
+pub fn is_stdout(path: &Path) -> bool {
+    path == Path::new("-") || path == Path::new("/dev/stdout")
+}
+
+/// Writes the file, or stdout. A bad path is an error of the user, a full disk is not.
 pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
-    // The device may lead to a log, which must not be replaced.
-    if path == Path::new(STDOUT) || path == Path::new("/dev/stdout") {
+    if is_stdout(path) {
         let mut bytes = Vec::new();
         return write(&mut bytes).map(|()| out::bytes(&bytes));
+    } else if path == Path::new(STDERR) {
+        return write(&mut io::stderr().lock());
     }
     let cannot = |error| file_error(error, format!("cannot write {}", path.display()));
     let fill = |file| {
@@ -27,13 +33,9 @@ pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> R
     };
     let path = match fs::metadata(path) {
         // Keep a link to a file, and replace the file behind it.
-        Ok(data) if data.is_file() && path != Path::new("/dev/stderr") => {
-            path.canonicalize().map_err(cannot)?
-        }
+        Ok(data) if data.is_file() => path.canonicalize().map_err(cannot)?,
         Err(_) if !path.is_symlink() => path.to_path_buf(),
-        _ => {
-            return fill(fs::File::options().create(true).append(true).open(path).map_err(cannot)?);
-        }
+        _ => return fill(fs::File::create(path).map_err(cannot)?),
     };
     let (draft, file) = results::draft_beside(&path).map_err(cannot)?;
     let written = fill(file).and_then(|()| replace(&draft, &path).map_err(cannot));

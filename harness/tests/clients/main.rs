@@ -236,7 +236,7 @@ fn check(server: &str, cases: &[Case]) {
     for case in cases {
         runtime.block_on(check_case(&server, case));
     }
-    if ["postgres", "mariadb", "redis"].contains(&server.name) {
+    if ["postgres", "mariadb", "redis", "etcd"].contains(&server.name) {
         runtime.block_on(check_removes(&server));
     }
     // Not a test of its own, because this server is slow to start.

@@ -513,7 +513,7 @@ fn runs_that_would_mislead_are_refused() {
     for (line, option, words) in [
         ("promises = { orders = 'orders' }", "--workload=orders", "needs an empty database"),
         ("promises = { g-set = 'set' }", "--workload=g-set", "needs an empty database"),
-        ("promises = { kafka = 'log' }", "--workload=kafka", "Use the workload `log`"),
+        ("promises = { kafka = 'log' }", "--workload=kafka", "Try the workload `log`"),
         ("start = 'sleep 86400'", "--nemesis=power", "only {data} can lose power"),
     ] {
         let file = format!("client = {PARROT:?}\n{line}");

@@ -129,6 +129,18 @@ fn a_running_server_is_checked_and_left_unchanged() {
     assert_eq!(run.wait().unwrap().code(), Some(1));
 }
 
+#[test]
+fn a_database_is_not_blamed_for_an_operation_that_its_client_lacks() {
+    let Some(bench) = bench_with(&["redis-server"]) else { return };
+    let file = "
+start = 'redis-server --bind {ip} --dir {data} --protected-mode no'
+client = 'redis://{ip}:6379'
+promises = { closed-predicate = 'serializable' }";
+    std::fs::write(bench.folder.path().join("a.toml"), file).unwrap();
+    let ran = bench.quorate(&["run", "a.toml", "-w", "closed-predicate", "--nemesis", "none"]);
+    assert!(ran.expect(254).stderr.contains("does not support this operation"), "{}", ran.stderr);
+}
+
 /// The built-in client ignores hash slots, so a healthy cluster refuses most of its requests.
 #[test]
 fn redis_cluster_is_not_blamed_for_the_built_in_client() {

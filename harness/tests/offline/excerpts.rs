@@ -80,8 +80,13 @@ fn no_excerpt_of_a_correct_run_is_invalid() {
 #[test]
 fn a_key_is_not_complete_without_the_writes_of_several_keys() {
     let folder = tempfile::tempdir().unwrap();
-    for (other, code) in [(r#"["a","b"]"#, 2), (r#""a""#, 1)] {
-        let ops = [("write", r#""b""#, "2"), ("write", other, "[3,4]"), ("read", r#""b""#, "4")];
+    for (other, found, code) in [
+        (("write", r#"["a","b"]"#, "[3,4]"), "4", 2),
+        (("write", r#""a""#, "[3,4]"), "4", 1),
+        (("delete", r#"["a","b"]"#, "null"), "null", 2),
+        (("flushall", "null", "null"), "null", 2),
+    ] {
+        let ops = [("write", r#""b""#, "2"), other, ("read", r#""b""#, found)];
         let lines = ops.iter().flat_map(|(f, key, value)| {
             ["invoke", "ok"].map(|kind| {
                 format!(r#"{{"process":0,"type":"{kind}","f":"{f}","key":{key},"value":{value}}}"#)
@@ -89,8 +94,18 @@ fn a_key_is_not_complete_without_the_writes_of_several_keys() {
         });
         fs::write(folder.path().join("all.jsonl"), lines.collect::<Vec<_>>().join("\n")).unwrap();
         let part = quorate(folder.path(), &["show", "all.jsonl", "--key", "b", "--format", "json"]);
-        assert_eq!(String::from_utf8_lossy(&part.stderr).contains("may be wrong"), code == 2);
+        assert_eq!(part.stdout.split(|it| *it == b'\n').count() - 1, if code == 2 { 6 } else { 4 });
         fs::write(folder.path().join("part.jsonl"), part.stdout).unwrap();
         expect(&quorate(folder.path(), &["check", "part.jsonl"]), code);
     }
+}
+
+#[test]
+fn an_excerpt_beside_the_plan_of_its_run_is_still_an_excerpt() {
+    let folder = tempfile::tempdir().unwrap();
+    expect(&quorate(folder.path(), &["sim", "raft-kv", "--seed", "1", "-t", "1s", "-q"]), 0);
+    let path = folder.path().join("results/latest/history.jsonl");
+    let whole = fs::read_to_string(&path).unwrap();
+    fs::write(&path, whole.split_inclusive('\n').skip(93).collect::<String>()).unwrap();
+    expect(&quorate(folder.path(), &["check", "results/latest/history.jsonl"]), 2);
 }

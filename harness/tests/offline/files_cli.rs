@@ -292,6 +292,35 @@ fn a_log_behind_the_device_of_stdout_is_not_replaced() {
 }
 
 #[test]
+fn side_outputs_do_not_change_the_result() {
+    let bench = bench();
+    let shell = |script: &str, code| {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", script, env!("CARGO_BIN_EXE_quorate")]).current_dir(bench.path());
+        expect(&shell.output().unwrap(), code)
+    };
+    let minimal = shell(r#""$0" check bad.jsonl --minimal /dev/stderr 2>log >out; cat log"#, 0);
+    assert!(minimal.contains("\n{\"index\":0,"), "{minimal}");
+    let minimal = shell(r#""$0" check bad.jsonl --minimal /dev/stdout"#, 1);
+    assert!(minimal.lines().all(|line| line.starts_with('{')), "{minimal}");
+    let junit = shell(r#""$0" run null -t 50ms -q --junit /dev/stderr 2>log >out; cat log"#, 0);
+    assert_eq!(junit.matches("<testsuites").count(), 1, "{junit}");
+    shell(r#"GITHUB_STEP_SUMMARY=no/such/file "$0" run null -t 50ms -q"#, 0);
+    shell(r#""$0" hunt raft-kv --seeds 1 --results bad.jsonl/results"#, 254);
+    shell(r#""$0" node raft-kv --id n1 --data d --members n2,n3"#, 254);
+}
+
+#[test]
+fn a_minimal_history_of_a_lock_names_the_clients_that_held_it_together() {
+    let events = "0 :invoke :acquire nil\n0 :ok :acquire nil\n2 :invoke :acquire nil\n\
+                  1 :invoke :acquire nil\n0 :invoke :release nil\n0 :ok :release nil\n\
+                  1 :ok :acquire nil\n2 :ok :acquire nil\n";
+    let check = ["check", "-", "--model", "lock", "--minimal", "-"];
+    let minimal = expect(&with_stdin(bench().path(), &check, events), 1);
+    assert!(minimal.lines().count() == 4 && !minimal.contains(r#""process":0"#), "{minimal}");
+}
+
+#[test]
 fn endless_input_does_not_exhaust_the_memory() {
     let bench = bench();
     symlink("/dev/zero", bench.path().join("endless.edn")).unwrap();

@@ -182,7 +182,6 @@ fn page() -> String {
         logs: &logs,
         log_lines: &[LogLine { time: 0, node: all.clone(), text: all.clone() }],
         explanation: None,
-        simulated: false,
     };
     render(&sources)
 }
@@ -253,7 +252,6 @@ fn orders_page() -> String {
         logs: &[],
         log_lines: &[],
         explanation: None,
-        simulated: true,
     })
 }
 

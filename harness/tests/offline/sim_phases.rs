@@ -285,6 +285,24 @@ fn a_run_searches_the_order_of_blind_writes() {
 }
 
 #[test]
+fn an_invalid_run_does_not_claim_the_weaker_models_that_it_violates() {
+    let steps = [r#"["r",1,null],["r",1,1],["w",2,1]"#, r#"["r",2,null],["r",2,1],["w",1,1]"#];
+    let verdict = verdict_of("wr", "repeatable-read", &steps, &ModelOptions::default());
+    assert_eq!(verdict.models["read-committed"], Valid::False);
+}
+
+#[test]
+fn spanner_does_not_promise_real_time_if_it_is_told_not_to() {
+    let folder = tempfile::tempdir().unwrap();
+    let sim = "sim shards -w append -t 3s -r 30 --seed 1 --nemesis none -q \
+               --target-opt commit=spanner --target-opt skew-percent=300";
+    for (option, code) in [("", 1), ("--target-opt isolation=serializable", 0)] {
+        let line: Vec<_> = sim.split_whitespace().chain(option.split_whitespace()).collect();
+        crate::binary::expect(&crate::binary::quorate(folder.path(), &line), code);
+    }
+}
+
+#[test]
 fn faults_wait_until_the_bank_is_open() {
     let mut plan = random_plan(&short("shards", "bank"), Seed(1)).unwrap();
     plan.schedule[0].at_ms = 0;

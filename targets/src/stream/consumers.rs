@@ -12,7 +12,7 @@
 
 use super::controller::ControllerCommand;
 use super::group::Group;
-use super::leader::{HIDDEN, NOT_LEADER, error};
+use super::leader::{BATCH_MAX, HIDDEN, NOT_LEADER, error};
 use super::{Message, Recipient, Stream};
 use crate::api::log::{ConsumerPosition, Response};
 use crate::node::{Context, RequestId};
@@ -20,8 +20,6 @@ use crate::replica::RequestOrigin;
 
 /// The number of beats without a poll after which a member is removed from the group.
 const MEMBER_TIMEOUT: u64 = 40;
-/// The maximum number of messages in one answer to a member.
-const BATCH_MAX: u64 = 100;
 
 /// A member that is connected to this node.
 #[derive(Debug)]

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The maximum number of messages sent to a follower or consumer at once.
-const BATCH_MAX: u64 = 100;
+pub(super) const BATCH_MAX: u64 = 100;
 
 /// The reason for refusing a poll; see [`LocalPartition::hides_messages`].
 pub(super) const HIDDEN: &str = "the next messages cannot be read yet";

@@ -88,6 +88,23 @@ fn a_short_drain_still_returns_the_dead_letters() {
     assert!(simulate(&mut finale, &setup, &mut queue).iter().any(|event| event.value == 7.into()));
 }
 
+/// A message may become a dead letter at any time, so a redrive must follow until the end.
+#[test]
+fn the_last_dequeue_of_a_drain_follows_a_redrive() {
+    for seconds in 10..20 {
+        let options = ["queues=1".to_owned(), "dead-letters=1".to_owned()];
+        let (mut workload, setup) = (construct("queue", &options, &[NodeId(1)]), Setup::clients(2));
+        let mut queue = Late { message: None, is_dead: false, refused: 0, empty: u32::MAX };
+        let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
+        let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut queue);
+        let recovery = std::time::Duration::from_secs(seconds);
+        let mut finale = workload.finale(recorded(&main).events()).recovery(recovery);
+        let events = simulate(&mut finale, &setup, &mut queue);
+        let last = events.iter().rfind(|event| event.f.as_str() == "redrive").unwrap();
+        assert!(u128::from(last.time.0) >= recovery.as_nanos(), "{seconds}");
+    }
+}
+
 /// A queue whose only message was fetched in advance by this client, at the second node.
 struct Prefetched(Option<Process>);
 
@@ -97,7 +114,8 @@ impl System for Prefetched {
     }
 
     fn complete(&mut self, client: Process, invocation: &Invocation) -> Completion {
-        let holder = self.0.take_if(|it| *it == client && invocation.node == Some(NodeId(2)));
+        let takes = invocation.f.as_str() == "dequeue" && invocation.node == Some(NodeId(2));
+        let holder = self.0.take_if(|it| *it == client && takes);
         let value = holder.map_or(invocation.value.clone(), |_| 7.into());
         Completion { kind: EventType::Ok, value, error: None }
     }
@@ -105,8 +123,10 @@ impl System for Prefetched {
 
 #[test]
 fn each_client_is_asked_for_a_missing_message() {
-    for (holder, count) in (0..8).flat_map(|at| [(at, 8), (at * 25, 200)]) {
-        let mut workload = construct("queue", &[], &[NodeId(1), NodeId(2), NodeId(3)]);
+    let cases = |at| [(at, 8, 0), (at * 25, 200, 0), (at, 8, 1), (at * 25, 200, 1), (at % 2, 2, 1)];
+    for (holder, count, dead_letters) in (0..8).flat_map(cases) {
+        let options = [format!("dead-letters={dead_letters}")];
+        let mut workload = construct("queue", &options, &[NodeId(1), NodeId(2), NodeId(3)]);
         let (mut queue, setup) = (Prefetched(Some(Process::Client(holder))), Setup::clients(count));
         let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
         let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut queue);

@@ -76,7 +76,7 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
         }
         report
     });
-    worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Segments, None))
+    worst(reports, Algorithm::Segments)
 }
 
 /// Removes all observations of values that repeat, and gives each of their writes its own name.

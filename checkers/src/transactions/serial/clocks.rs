@@ -33,12 +33,17 @@ impl Clocks {
         let order = topological(problem, &incoming)?;
         let chains = problem.chains();
         let mut counts = vec![0; problem.points() * chains];
-        for point in order {
-            for at in incoming.of(point) {
-                let past = problem.links[*at as usize].from;
-                let clock = graph::join_clocks(&mut counts, chains, point, past);
+        let (mut ranks, mut pasts) = (vec![0; problem.points()], Vec::new());
+        for (rank, point) in order.into_iter().enumerate() {
+            ranks[point as usize] = rank;
+            // Most links follow from others. If the latest come first, those need no join.
+            pasts.extend(incoming.of(point).iter().map(|at| problem.links[*at as usize].from));
+            pasts.sort_unstable_by_key(|past| ranks[*past as usize]);
+            while let Some(past) = pasts.pop() {
                 let (chain, place) = problem.chain(past);
-                clock[chain] = clock[chain].max(place + 1);
+                if counts[point as usize * chains + chain] <= place {
+                    graph::join_clocks(&mut counts, chains, point, past)[chain] = place + 1;
+                }
             }
         }
         Ok(Clocks { chains, counts })

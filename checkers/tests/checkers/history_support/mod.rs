@@ -2,6 +2,7 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use quorate_checkers::format::Format;
 use quorate_checkers::history::{Builder, Event, EventType, History, Nanos, Process};
 use quorate_checkers::value::{Name, Value};
 
@@ -160,3 +161,7 @@ pub(crate) fn assert_same(left: &History, right: &History) {
     assert_eq!(left.events().len(), right.events().len());
     assert_eq!(left.operations(), right.operations());
 }
+
+/// The formats in which histories can be written.
+pub(crate) const WRITTEN: [Format; 5] =
+    [Format::Jsonl, Format::Edn, Format::ElleJson, Format::JepsenLog, Format::KvLog];

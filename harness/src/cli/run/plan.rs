@@ -84,7 +84,13 @@ fn complete(
         .as_ref()
         .is_some_and(|it| plan.workload == "kafka" || is_foreign && it.client_url().is_some())
     {
-        let advice = "is a workload of `quorate maelstrom`. Use the workload `log`, `set` or `wr`";
+        let fitting = match plan.workload.as_str() {
+            "kafka" => "log",
+            "txn-list-append" => "append",
+            "txn-rw-register" => "wr",
+            _ => "set",
+        };
+        let advice = format!("is a workload of `quorate maelstrom`. Try the workload `{fitting}`");
         return Err(usage_error(format!("{}: {} {advice}", plan.target, plan.workload)));
     }
     draw_faults(&mut plan, file.as_ref(), args)?;

@@ -160,7 +160,7 @@ pub(super) fn main(args: &Args, results: &mut ci::Results) -> Result<ExitCode> {
             *results = ci::Results::default();
             results.add(&done.plan.name(), &done.plan, &done);
         }
-        args.keep(&done)?;
+        args.keep(&done);
         let is_over =
             (done.verdict.valid == Valid::False && !args.all) || interrupt::is_requested();
         // The next run probably takes as long as the others on average.

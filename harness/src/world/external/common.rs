@@ -67,7 +67,7 @@ impl CallError {
     }
 
     pub(super) fn unsupported() -> CallError {
-        CallError::Refused("the client of this database does not support this operation".into())
+        CallError::ClientBug("the client of this database does not support this operation".into())
     }
 }
 

@@ -68,7 +68,7 @@ impl Connection for Client {
         let end = format!("{}~", keys.prefix());
         Box::pin(async move {
             self.gateway.log_in().await?;
-            self.gateway.delete(keys.prefix(), Some(&end)).await
+            self.gateway.delete(keys.prefix(), Some(&end)).await.map(drop)
         })
     }
 }
@@ -152,10 +152,11 @@ impl Client {
                 self.gateway.write(self.puts(&key, &element_key(&key, &element), &element)).await?;
                 Ok(store::Response::Done { token: None })
             }
-            store::Op::Remove { key, element, .. } => {
-                self.gateway.delete(&element_key(&key, &element), None).await?;
-                Ok(store::Response::Done { token: None })
-            }
+            store::Op::Remove { key, element, .. } => self
+                .gateway
+                .delete(&element_key(&key, &element), None)
+                .await
+                .map(store::Response::removed),
             store::Op::Elements { key, .. } => {
                 // "0" is the character after "/".
                 let (first, end) = (format!("{key}/"), format!("{key}0"));

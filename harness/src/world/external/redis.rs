@@ -224,7 +224,10 @@ impl Client {
             _ => return Err(CallError::unsupported()),
         };
         let count: redis::Value = self.run(redis::cmd(name).arg(key).arg(argument), true).await?;
-        Ok(store::Response::removed(name != "SREM" || count != redis::Value::Int(0)))
+        Ok(match name {
+            "SREM" => store::Response::removed(count != redis::Value::Int(0)),
+            _ => store::Response::Done { token: None },
+        })
     }
 
     async fn txn(&mut self, ops: Vec<txn::MicroOp>) -> Result<txn::Response, CallError> {

@@ -230,19 +230,19 @@ async fn kv(deadline: Instant, open: &mut Open, op: kv::Op) -> Result<kv::Respon
     }
 }
 
-async fn store(open: &mut Open, op: store::Op) -> Result<store::Response, SqlError> {
+async fn store(open: &mut Open, op: store::Op) -> Result<store::Response, CallError> {
     match op {
         store::Op::Add { key, element, .. } => {
             open.write(&format!("{key}/{element}"), &element).await?;
         }
         store::Op::Remove { key, element, .. } => {
-            return open.delete(&format!("{key}/{element}")).await.map(store::Response::removed);
+            return Ok(store::Response::removed(open.delete(&format!("{key}/{element}")).await?));
         }
         store::Op::Elements { key, .. } => {
             let elements = open.scan(&format!("{key}/")).await?;
             return Ok(store::Response::Elements { elements });
         }
-        _ => return Err(SqlError::refused("the SQL client does not support this operation")),
+        _ => return Err(CallError::unsupported()),
     }
     Ok(store::Response::Done { token: None })
 }

@@ -307,7 +307,6 @@ pub(crate) fn page(history: &History, verdict: &Verdict) -> String {
         logs: &logs,
         log_lines: &log_lines,
         explanation: None,
-        simulated: true,
     })
 }
 

@@ -171,8 +171,8 @@ impl Invariants {
         for effect in effects {
             late = late.or(self.check_reply(id, effect, now));
         }
-        match (late.filter(|_| self.faulty.is_empty() || node.rules.is_always_strict), self.outside)
-        {
+        let is_strict = node.rules.is_strict.unwrap_or(self.faulty.is_empty());
+        match (late.filter(|_| is_strict), self.outside) {
             (None, _) => Ok(()),
             (Some(broken), None) => Err(broken),
             (Some((property, detail)), Some((wrong, error))) => {

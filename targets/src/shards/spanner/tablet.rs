@@ -36,8 +36,8 @@ pub struct Rules {
     pub(super) lease: Timestamp,
     /// `versions-ms` (1000): the time for which replaced values are kept.
     versions: Timestamp,
-    /// `isolation=strict-serializable`: whether real-time order is promised despite clock faults.
-    pub(super) is_always_strict: bool,
+    /// `isolation`: whether real-time order is promised. By default, it is until a clock fault.
+    pub(super) is_strict: Option<bool>,
     has_low_timestamps: bool,
 }
 
@@ -58,7 +58,7 @@ impl Rules {
             unsynced,
             lease: number("lease-ms", 500, 200..=10_000) * MS,
             versions: number("versions-ms", 1_000, 0..=60_000) * MS,
-            is_always_strict: is_strict,
+            is_strict: config.options.contains_key("isolation").then_some(is_strict),
             has_low_timestamps: config.has(Bug::LowTimestamp),
         }
     }

@@ -55,6 +55,8 @@ struct Answer {
     header: Option<Header>,
     kvs: Vec<Pair>,
     succeeded: bool,
+    /// The number of deleted keys. It is missing if there were none.
+    deleted: String,
     responses: Vec<Part>,
     /// In answers to `status`.
     leader: String,
@@ -217,9 +219,10 @@ impl Gateway {
         answer.kvs.iter().map(Pair::decode).collect()
     }
 
-    pub(super) async fn delete(&self, key: &str, end: Option<&str>) -> Result<(), CallError> {
+    /// Deletes a key or a range. Returns whether it found any.
+    pub(super) async fn delete(&self, key: &str, end: Option<&str>) -> Result<bool, CallError> {
         let range = json!({"key": name(key), "range_end": end.map(name).unwrap_or_default()});
-        self.post("kv/deleterange", &range).await.map(drop)
+        Ok(!matches!(&*self.post("kv/deleterange", &range).await?.deleted, "" | "0"))
     }
 
     /// Runs a transaction. Returns whether its comparisons succeeded, and the keys that it found.
