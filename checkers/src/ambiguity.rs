@@ -8,6 +8,7 @@ use crate::value::Value;
 use crate::verdict::Anomaly;
 use crate::{linearizable, recovery};
 use std::collections::{BTreeMap, BTreeSet};
+use std::slice::from_ref;
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
@@ -114,7 +115,7 @@ fn wrapped_values(history: &History) -> Option<String> {
     let may_list = !history.names().contains("cas") && !is_log(history);
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
     for result in history.ops().flat_map(found).chain(polled_values(history)) {
-        let own = result.as_items().filter(|_| may_list).unwrap_or(std::slice::from_ref(result));
+        let own = result.as_items().filter(|_| may_list).unwrap_or(from_ref(result));
         let is_joined = has_appends && result.as_str().is_some();
         if is_joined || own.iter().chain([result]).any(|it| stored.contains(it)) {
             return None;
@@ -144,9 +145,11 @@ fn wrapped_values(history: &History) -> Option<String> {
 fn may_have_batches(history: &History) -> bool {
     let arguments = |verbs: &'static [&str]| {
         let ops = history.ops().filter(|op| !op.lacks_invocation());
-        ops.flat_map(|op| accesses(&op, op.input()))
-            .filter(|it| verbs.contains(&it.0))
-            .map(|it| it.2)
+        let steps = ops.flat_map(|op| accesses(&op, request(&op)));
+        // The value of a row may be a list.
+        let steps =
+            steps.filter(|(f, key, _)| verbs.contains(f) && (*f != "insert" || key.is_none()));
+        steps.map(|it| it.2)
     };
     let is_split = |verbs, items: &mut dyn Iterator<Item = &Value>| {
         let lists: BTreeSet<_> = arguments(verbs).filter_map(Value::as_items).collect();
@@ -154,20 +157,15 @@ fn may_have_batches(history: &History) -> bool {
         !items.iter().filter_map(|it| it.as_items()).any(|list| lists.contains(list))
             && lists.iter().copied().flatten().any(|it| items.contains(it))
     };
-    let found = history.ops().filter_map(|op| match (op.verb(), op.output()?) {
+    let results = history.ops().filter_map(|op| match (op.verb(), op.output()?) {
         ("read" | "drain", result) => result.as_items(),
-        ("contains", _) if linearizable::success(&op) == Some(true) => {
-            Some(std::slice::from_ref(op.input()))
-        }
-        (f, result) => {
-            (ASKS.contains(&f) && !result.is_null()).then_some(std::slice::from_ref(result))
-        }
+        ("contains", _) if linearizable::success(&op)? => Some(from_ref(op.input())),
+        (f, result) => (ASKS.contains(&f) && !result.is_null()).then_some(from_ref(result)),
     });
-    let steps = history.ops().filter_map(|op| Some(accesses(&op, op.output()?))).flatten();
-    let lists = steps
-        .filter(|it| it.1.is_some() && matches!(it.0, "r" | "read"))
-        .filter_map(|it| it.2.as_items());
-    is_split(&ADDS, &mut found.chain(lists).flatten().chain(arguments(&["remove"])))
+    let lists = history.ops().filter(|op| !ASKS.contains(&op.verb())).flat_map(found);
+    let results = results.chain(lists.filter_map(Value::as_items)).flatten();
+    let removed = arguments(&["remove"]).filter(|it| it.as_items().is_none());
+    is_split(&ADDS, &mut results.chain(removed))
         || is_split(&["remove"], &mut arguments(&ADDS))
         || is_split(&["send"], &mut polled_values(history))
 }
@@ -248,7 +246,7 @@ fn may_select(history: &History, asks: &[(&Value, &Value)]) -> bool {
     let returned: BTreeSet<&Value> = results
         .flat_map(|result| {
             let list = result.as_items().filter(|_| !items.contains(result));
-            list.unwrap_or(std::slice::from_ref(result))
+            list.unwrap_or(from_ref(result))
         })
         .collect();
     let has_pieces = !returned.is_subset(&items);

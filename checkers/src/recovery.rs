@@ -150,7 +150,7 @@ fn has_error(op: &OpView<'_>, start: &str) -> bool {
 }
 
 fn is_local(op: &OpView<'_>) -> bool {
-    matches!(op.verb(), "assign" | "subscribe")
+    matches!(op.verb(), "assign" | "redrive" | "subscribe")
 }
 
 /// A request of the final phase, with its last try.

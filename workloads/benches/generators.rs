@@ -8,8 +8,7 @@ use divan::counter::ItemsCount;
 use quorate_checkers::history::{Event, EventType, Nanos, OpIndex, Process};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
-use quorate_workloads::generator::mix::mix;
-use quorate_workloads::generator::source::repeat;
+use quorate_workloads::generator::source::from_fn;
 use quorate_workloads::generator::{Combine, Context, Generator, Invocation, Next};
 use quorate_workloads::options::Options;
 use quorate_workloads::registry;
@@ -92,7 +91,8 @@ fn drive(bencher: Bencher<'_, '_>, threads: usize, make: impl Fn() -> Box<dyn Ge
 }
 
 fn source(f: &str) -> Box<dyn Generator> {
-    repeat(Invocation::new(f)).boxed()
+    let invocation = Invocation::new(f);
+    from_fn(move |_, _| Some(invocation.clone())).boxed()
 }
 
 /// The cost of the driver itself, to be subtracted from the others.
@@ -116,13 +116,10 @@ fn register_stack(bencher: Bencher<'_, '_>, threads: usize) {
     });
 }
 
-/// Mixing, pacing and limiting, without the cost of a workload.
+/// Pacing and limiting, without the cost of a workload.
 #[divan::bench(args = THREADS)]
-fn mixed_stack(bencher: Bencher<'_, '_>, threads: usize) {
+fn paced_stack(bencher: Bencher<'_, '_>, threads: usize) {
     drive(bencher, threads, || {
-        mix(SEED, vec![source("read"), source("write"), source("cas")])
-            .stagger(GAP, SEED)
-            .time_limit(Duration::from_secs(20_000))
-            .boxed()
+        source("read").stagger(GAP, SEED).time_limit(Duration::from_secs(20_000)).boxed()
     });
 }

@@ -6,29 +6,24 @@
 //! Returning `Op` means that the operation is invoked now, on the given thread.
 //!
 //! **Random choices belong to operations.** A generator draws random numbers only when it returns
-//! an operation. Choices that are needed earlier, such as which of several generators to ask, are
+//! an operation. Choices that are needed earlier, such as the time of the next operation, are
 //! made together with the previous operation. So a generator that is asked more often still returns
 //! the same operations in the same order, which makes runs repeatable.
 //!
-//! Generators start from [`source`]s. The methods of [`Combine`] wrap one generator; functions
-//! join several:
+//! Generators start from [`source`]s. The methods of [`Combine`] wrap one generator:
 //!
 //! ```
 //! use quorate_targets::seed::Seed;
-//! use quorate_workloads::generator::{Combine, Invocation, mix::mix, source::repeat};
+//! use quorate_workloads::generator::{Combine, Invocation, source::from_fn};
 //! use std::time::Duration;
 //!
-//! let seed = Seed(7);
-//! let reads = repeat(Invocation::new("read"));
-//! let writes = repeat(Invocation::new("write").value(1));
-//! let load = mix(seed.fork("mix"), vec![reads.boxed(), writes.boxed()])
-//!     .stagger(Duration::from_millis(2), seed)
+//! let load = from_fn(|_, _| Some(Invocation::new("read")))
+//!     .stagger(Duration::from_millis(2), Seed(7))
 //!     .time_limit(Duration::from_secs(20));
 //! # let _ = load;
 //! ```
 
 pub mod independent;
-pub mod mix;
 pub mod opening;
 pub mod source;
 pub mod stagger;

@@ -163,8 +163,8 @@ impl Task for Drain {
         let mut missing = self.missing.lock().unwrap_or_else(PoisonError::into_inner);
         self.is_stalled = event.f.as_str() == "dequeue" && event.value.is_null();
         match (event.kind, &event.value) {
-            (EventType::Ok, Value::Null) if missing.is_empty() => Progress::Complete,
             (EventType::Ok, Value::Null) if event.f.as_str() == "redrive" => Progress::Partial,
+            (EventType::Ok, Value::Null) if missing.is_empty() => Progress::Complete,
             (EventType::Ok, Value::Null) => Progress::Same,
             // An `info` with a message: it is not known whether the queue will deliver it again.
             (EventType::Ok | EventType::Info, message) if !message.is_null() => {

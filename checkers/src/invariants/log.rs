@@ -76,8 +76,10 @@ pub fn check(history: &History) -> CheckerReport {
     fates::check(&steps, &readings, &mut findings);
     cycles::check(&steps, &mut findings);
     // The send to one database may look like a retry that makes up for a loss in another.
-    let has_retries =
-        steps.messages.iter().any(|it| it.sends + u32::from(it.refused.is_some()) > 1);
+    let has_retries = steps.sent.iter().any(|step| {
+        let first = steps.messages[step.message as usize].sender;
+        first.is_some_and(|first| steps.op(first).key() != steps.op(step.txn).key())
+    });
     if (has_retries || !findings.figures.found.is_empty()) && steps.mixes_keys() {
         let why = "operations with different values of `key` may use logs of the same name; check \
                    one key at a time";

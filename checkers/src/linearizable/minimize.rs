@@ -8,7 +8,7 @@
 //!    set, or an acquire of a lock and its release.
 //! 3. Operations that only observe are removed.
 //! 4. The remaining operations are removed one by one. Counters and semaphores keep them, unless
-//!    they show a lost update: without its additions, any sum seems wrong. So do locks.
+//!    they show a lost update: without its additions, any sum seems wrong.
 //!
 //! Removing a write can also make a history invalid, because reads of its value remain. So a part
 //! counts only if it fails in the same way: with the same type of anomaly, and only because of the
@@ -19,7 +19,7 @@
 use super::describe::success;
 use super::initial::filling;
 use super::kind::ModelKind;
-use super::objects::{lock_input, outcome};
+use super::objects::outcome;
 use super::options::Options;
 use super::register::refusal;
 use super::report::check;
@@ -31,7 +31,6 @@ use crate::ddmin::ddmin;
 use crate::history::{
     EventType, EventView, History, KeyGroup, ORIGINAL_INDEX, OpIndex, OpView, Process,
 };
-use crate::model::MutexInput;
 use crate::value::{Name, Value};
 use crate::verdict::{CheckerReport, Valid};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -105,7 +104,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     smaller.shrink(observers);
     let has_sums = matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
     // Without its take, any item would seem to have been there; without an add, to be duplicated.
-    if !(has_sums || is_lock || needs_items) || smaller.anomaly.as_deref() == Some("lost-update") {
+    if !has_sums && !needs_items || smaller.anomaly.as_deref() == Some("lost-update") {
         smaller.shrink(singles);
         smaller.shrink(empty_writes);
     }
@@ -391,24 +390,16 @@ fn has_unnamed_causes(history: &History) -> bool {
 
 /// Groups operations by value.
 fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
-    let (mut groups, mut holds) = (ValueGroups::default(), Vec::new());
+    let (mut groups, mut holds) = (ValueGroups::default(), BTreeMap::new());
     let of_op: Vec<Option<u32>> = history
         .ops()
         .map(|op| match kind {
             ModelKind::Register => of_register(&mut groups, &op),
             ModelKind::Set => Some(groups.member(op.input())),
-            ModelKind::Mutex | ModelKind::OwnedLock => match lock_input(&op).ok()? {
-                Some(MutexInput::Acquire) => {
-                    holds.push((op.process(), groups.fresh()));
-                    holds.last().map(|it| it.1)
-                }
-                // Another client may release the lock, as after a crash.
-                Some(MutexInput::Release) => {
-                    let own = holds.iter().rposition(|it| it.0 == op.process());
-                    Some(holds.remove(own.or((!holds.is_empty()).then_some(0))?).1)
-                }
-                None => Some(groups.fresh()),
-            },
+            ModelKind::Mutex | ModelKind::OwnedLock if op.verb() == "acquire" => {
+                Some(*holds.entry(op.process()).insert_entry(groups.fresh()).get())
+            }
+            ModelKind::Mutex | ModelKind::OwnedLock => holds.get(&op.process()).copied(),
             ModelKind::Queue
             | ModelKind::Stack
             | ModelKind::PriorityQueue

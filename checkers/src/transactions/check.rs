@@ -4,7 +4,7 @@ use super::access::Accesses;
 use super::committed::Committed;
 use super::graph::Edges;
 use super::kind::{AnomalyKind, KindSet};
-use super::options::{IfOrderUnknown, MixedWorkloads, Options, Workload};
+use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
 use super::report::{Inference, STEPS_OTHERS, add_boundary, conclude};
 use super::scratch::Scratch;
@@ -69,22 +69,29 @@ pub fn check_until(
     report
 }
 
-/// Searches briefly for an order of the versions of registers. If that fails, the rules decide.
+/// Applies the rules for keys, and searches briefly without them: only the requested models imply
+/// them, so they say nothing about other models.
 fn refute(history: &History, options: &Options, stop: &(dyn Fn() -> bool + Sync)) -> CheckerReport {
-    let mut search = Options { if_order_unknown: IfOrderUnknown::Search, ..options.clone() };
+    let (keys, if_order_unknown) = (KeyRules::default(), IfOrderUnknown::Search);
+    let mut search = Options { keys, if_order_unknown, ..options.clone() };
     if options.workload != Some(Workload::Register) {
-        // The models imply the rules, so lists need no second check.
-        search.keys.linearizable &= options.workload != Some(Workload::Append);
         return check_until(history, &search, stop);
     }
+    let rules = Options { if_order_unknown: IfOrderUnknown::Pass, ..options.clone() };
+    let mut report = check_until(history, &rules, stop);
     (search.choices, search.steps) = (0, options.steps.min(STEPS_OTHERS));
     let searched = check_until(history, &search, stop);
-    if searched.valid != Valid::Unknown {
+    if report.valid == Valid::False {
+        let requested = options.requested_models();
+        let implies_all = |model: &Model| requested.iter().all(|it| model.implies(*it));
+        let violated = Family::Transactions.models().filter(implies_all);
+        report.models = searched.models;
+        report.models.extend(violated.map(|model| (model.name().into(), Valid::False)));
+        add_boundary(&mut report, options);
+    } else if searched.valid != Valid::Unknown {
         return searched;
     }
-    let rules = Options { if_order_unknown: IfOrderUnknown::Pass, ..options.clone() };
-    let by_rules = check_until(history, &rules, stop);
-    CheckerReport { why: by_rules.why.or_else(|| Some(BY_RULES.to_owned())), ..by_rules }
+    CheckerReport { why: report.why.or_else(|| Some(BY_RULES.to_owned())), ..report }
 }
 
 /// Leaves those models undecided whose violations are not certain. Deletes that found no row may

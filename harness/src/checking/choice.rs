@@ -60,7 +60,7 @@ impl Request {
                 request.claims.guarantees.push(&TIMESTAMPS);
             }
         }
-        request.starts_empty &= plan.is_some() && !history.is_excerpt();
+        request.starts_empty &= plan.is_some() && super::doubts::is_intact_run(history);
         if let Some(plan) = plan {
             request.claims = with_run(request.claims, plan);
         }

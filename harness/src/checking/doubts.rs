@@ -374,6 +374,14 @@ fn unclear_update(history: &History) -> Option<String> {
     ))
 }
 
+/// Checks whether the history is a run with all of its events, in the order of their recording.
+pub(super) fn is_intact_run(history: &History) -> bool {
+    history.is_run()
+        && !history.has_gaps()
+        && history.ops().all(|op| !op.lacks_invocation())
+        && reorder(history).is_none()
+}
+
 /// Returns the history in another order that its times allow, with the reason.
 pub(super) fn reorder(history: &History) -> Option<(History, String)> {
     let Some(timed) = history.in_order_of_times() else {

@@ -133,6 +133,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             write_text(path, None)?;
         }
         match args.format {
+            _ if args.outputs().any(|path| is_stdout(path)) => {}
             Format::Json => out::json(&verdict)?,
             Format::Text => summary::print_conclusion(&verdict, None, &[]),
         }

@@ -67,8 +67,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     loaded.print_notes();
     let filters = [&args.key, &args.process, &args.f, &args.kind];
     if args.around.is_some() || filters.into_iter().any(Option::is_some) {
-        let events = pick(args, &loaded.history)?;
-        print_events(args, &loaded.history, &events)?;
+        print_events(args, &loaded.history)?;
     } else {
         loaded.history.apply_setup();
         print_verdict(args, &loaded)?;
@@ -96,7 +95,8 @@ fn print_verdict(args: &Args, loaded: &load::LoadedHistory) -> Result<()> {
     Ok(())
 }
 
-fn pick<'a>(args: &Args, history: &'a History) -> Result<Vec<EventView<'a>>> {
+/// Returns the selected events, and whether no operation on other keys may have changed them.
+fn pick<'a>(args: &Args, history: &'a History) -> Result<(Vec<EventView<'a>>, bool)> {
     let len = history.events().len();
     if let Some(index) = args.around.filter(|index| *index as usize >= len) {
         let why = format!("the history has {}", text::count_plain(len, "event"));
@@ -110,15 +110,15 @@ fn pick<'a>(args: &Args, history: &'a History) -> Result<Vec<EventView<'a>>> {
     });
     let is_foreign =
         |at| foreign.is_some_and(|it| history.op_at(at).is_some_and(|op| op.invoke.index == it));
-    Ok(history
+    let events = history
         .events()
         .iter()
         .filter(|event| args.around.is_none_or(|index| event.index.0.abs_diff(index) <= AROUND))
         .filter(|event| args.key.is_none() || has_key(event) || is_foreign(event.index))
         .filter(|event| args.process.as_ref().is_none_or(|p| event.process().to_string() == *p))
         .filter(|event| args.f.as_ref().is_none_or(|f| event.f().as_str() == f))
-        .filter(|event| args.kind.as_ref().is_none_or(|kind| event.kind().name() == kind))
-        .collect())
+        .filter(|event| args.kind.as_ref().is_none_or(|kind| event.kind().name() == kind));
+    Ok((events.collect(), foreign.is_none()))
 }
 
 /// Returns the key of an event. A completion need not repeat that of its invocation.
@@ -126,12 +126,12 @@ fn key<'a>(history: &'a History, event: EventView<'a>) -> Option<&'a Value> {
     history.op_at(event.index).map_or(event, |op| op.invoke).key()
 }
 
-fn print_events(args: &Args, history: &History, events: &[EventView<'_>]) -> Result<()> {
+fn print_events(args: &Args, history: &History) -> Result<()> {
+    let (events, is_alone) = pick(args, history)?;
     let (format, picture) = (args.format, args.around.is_some());
     let whole_key = !picture && [&args.process, &args.f, &args.kind] == [&None; 3];
-    let is_alone = || events.iter().all(|it| key(history, *it).map(text::plain) == args.key);
-    let mut first = history.first_of_selection(events, whole_key && is_alone());
-    for event in events {
+    let mut first = history.first_of_selection(&events, whole_key && is_alone);
+    for event in &events {
         match format {
             Format::Json => {
                 let mut line = Vec::new();

@@ -15,7 +15,7 @@ pub const STDERR: &str = "/dev/stderr";
 
 /// Checks whether a file name means stdout. The device may lead to a log, which must stay.
 pub fn is_stdout(path: &Path) -> bool {
-    path == Path::new("-") || path == Path::new("/dev/stdout")
+    ["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].map(Path::new).contains(&path)
 }
 
 /// Writes the file, or stdout. A bad path is an error of the user, a full disk is not.

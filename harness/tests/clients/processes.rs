@@ -108,6 +108,20 @@ fn a_client_that_crashes_is_no_outage() {
 }
 
 #[test]
+fn a_redrive_does_not_hide_that_dequeues_fail() {
+    let client = r#"while read -r line; do case $line in
+        *probe*|*redrive*) echo '{"type":"ok","value":null}';;
+        *dequeue*) echo '{"type":"fail"}';;
+        *) echo '{"type":"info"}';;
+    esac; done"#;
+    let lines = "recovery = 1\npromises = { queue = 'total-queue' }";
+    let options = "-t 300ms -c 1 --workload-opt dead-letters=1";
+    let (folder, _, stderr) = run_with(client, lines, options);
+    let verdict = fs::read_to_string(folder.path().join("results/latest/verdict.json")).unwrap();
+    assert!(verdict.contains("unavailable"), "{verdict} {stderr}");
+}
+
+#[test]
 fn a_script_that_is_removed_is_no_outage() {
     let client = r#"read -r first; echo '{"type":"ok","value":null}'; read -r next && rm "$0""#;
     let (folder, code, stderr) = run_with(client, "recovery = 1", "-t 300ms -c 1");

@@ -87,12 +87,7 @@ fn a_key_is_not_complete_without_the_writes_of_several_keys() {
         (("flushall", "null", "null"), "null", 2),
     ] {
         let ops = [("write", r#""b""#, "2"), other, ("read", r#""b""#, found)];
-        let lines = ops.iter().flat_map(|(f, key, value)| {
-            ["invoke", "ok"].map(|kind| {
-                format!(r#"{{"process":0,"type":"{kind}","f":"{f}","key":{key},"value":{value}}}"#)
-            })
-        });
-        fs::write(folder.path().join("all.jsonl"), lines.collect::<Vec<_>>().join("\n")).unwrap();
+        fs::write(folder.path().join("all.jsonl"), lines(&ops)).unwrap();
         let part = quorate(folder.path(), &["show", "all.jsonl", "--key", "b", "--format", "json"]);
         assert_eq!(part.stdout.split(|it| *it == b'\n').count() - 1, if code == 2 { 6 } else { 4 });
         fs::write(folder.path().join("part.jsonl"), part.stdout).unwrap();
@@ -106,6 +101,30 @@ fn an_excerpt_beside_the_plan_of_its_run_is_still_an_excerpt() {
     expect(&quorate(folder.path(), &["sim", "raft-kv", "--seed", "1", "-t", "1s", "-q"]), 0);
     let path = folder.path().join("results/latest/history.jsonl");
     let whole = fs::read_to_string(&path).unwrap();
-    fs::write(&path, whole.split_inclusive('\n').skip(93).collect::<String>()).unwrap();
-    expect(&quorate(folder.path(), &["check", "results/latest/history.jsonl"]), 2);
+    let tail: String = whole.split_inclusive('\n').skip(93).collect();
+    for text in [tail.replace(r#""index""#, r#""line""#), tail] {
+        fs::write(&path, text).unwrap();
+        expect(&quorate(folder.path(), &["check", "results/latest/history.jsonl"]), 2);
+    }
+}
+
+#[test]
+fn a_list_of_keys_is_not_complete_without_the_writes_of_its_items() {
+    let folder = tempfile::tempdir().unwrap();
+    let both = r#"["a","b"]"#;
+    let ops = [("write", both, "[1,2]"), ("write", r#""a""#, "5"), ("read", both, "[5,2]")];
+    fs::write(folder.path().join("all.jsonl"), lines(&ops)).unwrap();
+    let part = quorate(folder.path(), &["show", "all.jsonl", "--key", both, "--format", "json"]);
+    fs::write(folder.path().join("part.jsonl"), part.stdout).unwrap();
+    expect(&quorate(folder.path(), &["check", "part.jsonl"]), 2);
+}
+
+/// Returns the history of one client with these names, keys and values of operations.
+fn lines(ops: &[(&str, &str, &str)]) -> String {
+    let lines = ops.iter().flat_map(|(f, key, value)| {
+        ["invoke", "ok"].map(|kind| {
+            format!(r#"{{"process":0,"type":"{kind}","f":"{f}","key":{key},"value":{value}}}"#)
+        })
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }

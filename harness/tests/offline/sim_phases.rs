@@ -292,6 +292,14 @@ fn an_invalid_run_does_not_claim_the_weaker_models_that_it_violates() {
 }
 
 #[test]
+fn the_rules_of_a_promise_do_not_refute_weaker_models() {
+    let steps = [r#"["w",1,1]"#, r#"["w",1,2]"#, r#"["r",1,1]"#];
+    let verdict = verdict_of("wr", "strict-serializable", &steps, &ModelOptions::default());
+    let models = ["strict-serializable", "serializable"].map(|model| verdict.models[model]);
+    assert_eq!(models, [Valid::False, Valid::True]);
+}
+
+#[test]
 fn spanner_does_not_promise_real_time_if_it_is_told_not_to() {
     let folder = tempfile::tempdir().unwrap();
     let sim = "sim shards -w append -t 3s -r 30 --seed 1 --nemesis none -q \

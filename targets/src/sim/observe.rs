@@ -98,16 +98,10 @@ impl<N: Node> Observer<N> for () {}
 pub struct CoverageCounters(BTreeMap<&'static str, u64>);
 
 impl CoverageCounters {
-    /// Creates counters for these states, all at zero.
-    #[must_use]
-    pub fn declare(names: &[&'static str]) -> CoverageCounters {
-        CoverageCounters(names.iter().map(|name| (*name, 0)).collect())
-    }
-
     /// Returns these counters, together with those of `names` that are still at zero.
     #[must_use]
     pub fn with(&self, names: &[&'static str]) -> CoverageCounters {
-        let mut all = CoverageCounters::declare(names);
+        let mut all = CoverageCounters(names.iter().map(|name| (*name, 0)).collect());
         all.merge(self);
         all
     }

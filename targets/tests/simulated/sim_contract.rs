@@ -113,7 +113,7 @@ fn random_run(seed: u64) -> (World<Toy, DurabilityClaims>, Vec<Output<Response>>
 #[test]
 fn synced_data_survives_all_faults() {
     let mut counters =
-        CoverageCounters::declare(&["a claim arrived", "a claim of a dead node arrived"]);
+        CoverageCounters::default().with(&["a claim arrived", "a claim of a dead node arrived"]);
     let mut deaths = 0;
     for seed in 0..100 {
         let (world, _) = random_run(seed);

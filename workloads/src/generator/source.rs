@@ -55,8 +55,3 @@ where
         invocation.map_or(Next::Done, |invocation| Next::Op { thread, invocation })
     }
 }
-
-/// Repeats the same operation forever.
-pub fn repeat(invocation: Invocation) -> impl Generator + Clone {
-    from_fn(move |_, _| Some(invocation.clone()))
-}

@@ -17,9 +17,8 @@
 
 use super::{complete, micro_op, read, request};
 use crate::finale::FinalPhase;
-use crate::generator::mix::mix;
 use crate::generator::opening::opening;
-use crate::generator::source::{from_fn, repeat};
+use crate::generator::source::from_fn;
 use crate::generator::{Combine, Generator, Invocation};
 use crate::options::{OptionSpec, Options};
 use crate::workload::{Completion, Constructed, Workload};
@@ -110,8 +109,11 @@ fn name(account: i64) -> String {
 impl Workload for Bank {
     fn main(&mut self) -> Box<dyn Generator> {
         let (accounts, most) = (self.accounts, self.transfer_max);
-        let mut rng = self.seed.stream("transfers");
-        let transfers = from_fn(move |_, _| {
+        let (mut rng, mut mix) = (self.seed.stream("transfers"), self.seed.stream("mix"));
+        let main = from_fn(move |_, _| {
+            if mix.random_range(0..2_u64) == 0 {
+                return Some(Invocation::new("read"));
+            }
             let from = rng.random_range(0..accounts);
             // Any account but `from`.
             let to = (from + rng.random_range(1..accounts)) % accounts;
@@ -119,8 +121,6 @@ impl Workload for Bank {
             let fields = [("from", from), ("to", to), ("amount", amount)];
             Some(Invocation::new("transfer").value(Value::object(fields)))
         });
-        let reads = repeat(Invocation::new("read"));
-        let main = mix(self.seed, vec![reads.boxed(), transfers.boxed()]);
         // The load begins when an attempt to open the accounts has succeeded.
         opening(self.opening(), OPENING_EVERY, main).boxed()
     }

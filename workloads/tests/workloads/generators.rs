@@ -6,9 +6,8 @@ use proptest::prelude::*;
 use quorate_checkers::history::{Event, EventType, Process};
 use quorate_targets::seed::Seed;
 use quorate_workloads::generator::independent::{KeyBounds, independent};
-use quorate_workloads::generator::mix::mix;
 use quorate_workloads::generator::opening::opening;
-use quorate_workloads::generator::source::{from_fn, repeat};
+use quorate_workloads::generator::source::from_fn;
 use quorate_workloads::generator::{Combine, Generator, Invocation};
 use quorate_workloads::workload::Completion;
 use rand::RngExt;
@@ -42,7 +41,8 @@ fn ns(nanos: u64) -> Duration {
 }
 
 fn op(f: &str) -> Box<dyn Generator> {
-    repeat(Invocation::new(f)).boxed()
+    let invocation = Invocation::new(f);
+    from_fn(move |_, _| Some(invocation.clone())).boxed()
 }
 
 /// Returns operations `f` with the values 0, 1, 2, ... below `end`.
@@ -60,8 +60,7 @@ fn anything(seed: Seed, depth: u32) -> Box<dyn Generator> {
     if depth == 0 {
         return counted("op", count);
     }
-    match rng.random_range(0..5) {
-        0 => mix(seed, vec![inner("left"), inner("right")]).boxed(),
+    match rng.random_range(1..5) {
         1 => inner("one").stagger(time, seed).boxed(),
         2 => inner("one").time_limit(time * 10).boxed(),
         3 => opening(Invocation::new("open"), time, inner("one")).boxed(),
@@ -160,15 +159,6 @@ fn the_time_limit_runs_from_the_first_operation() {
     assert!(simulate(&mut nothing, &setup, &mut perfect(&setup)).is_empty());
 }
 
-#[test]
-fn mixes_drop_finished_generators() {
-    let setup = Setup::clients(2);
-    let mut generator = mix(Seed(45), vec![counted("a", 5), counted("b", 5), counted("c", 0)]);
-    let history = simulate(&mut generator, &setup, &mut perfect(&setup));
-    assert_eq!((times(&history, "a").len(), times(&history, "b").len()), (5, 5));
-    assert!(simulate(&mut mix(Seed(45), vec![]), &setup, &mut perfect(&setup)).is_empty());
-}
-
 proptest! {
     #[test]
     fn polling_more_often_changes_nothing(
@@ -232,14 +222,5 @@ proptest! {
         prop_assert!(burst <= 20, "{} at once", burst);
         let span = (quick[999] - quick[0]) as f64;
         prop_assert!((span / 999.0 / 2e6 - 1.0).abs() < 0.1, "{}", span);
-    }
-
-    #[test]
-    fn mixes_choose_equally(seed: u64) {
-        let mut generator = mix(Seed(seed), vec![op("a"), op("b")]);
-        let setup = Setup { operations_max: 2000, ..Setup::clients(5) };
-        let a = times(&run(&mut generator, &setup, Seed(seed)), "a").len();
-        // Expected: 1000, with a standard deviation of 22.
-        prop_assert!((870..1130).contains(&a), "{}", a);
     }
 }

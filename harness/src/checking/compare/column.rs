@@ -91,7 +91,7 @@ impl Column {
         // Staleness is the distance from linearizability, so the same doubts apply to it.
         let is_decided = cells.get(&Model::Linearizable).is_some_and(|it| match it.valid {
             Valid::False => {
-                is_intact_run(history)
+                doubts::is_intact_run(history)
                     || history.with_earlier_writes().is_none()
                         && history.default_values().is_empty()
             }
@@ -204,13 +204,13 @@ fn add_doubts(
 ) {
     let silent = || checking::missing_evidence(history).map(str::to_owned);
     let unchanged = || {
-        let run = Some(history).filter(|it| is_intact_run(it))?;
+        let run = Some(history).filter(|it| doubts::is_intact_run(it))?;
         checking::run::invisible_changes(run).or_else(|| checking::run::stalled_changes(run))
     };
     if let Some(why) = final_phase::unfinished(history).or_else(silent).or_else(unchanged) {
         undecide(cells, models(cells, Valid::True), why);
     }
-    if models(cells, Valid::False).is_empty() || is_intact_run(history) {
+    if models(cells, Valid::False).is_empty() || doubts::is_intact_run(history) {
         return;
     }
     let (first, mut remaining) = (anomalies.clone(), BTreeMap::new());
@@ -286,14 +286,6 @@ fn with_likely_initial(history: &History, check: impl Fn(&History) -> Results) -
         .iter()
         .map(|(assumed, _)| check(assumed))
         .find(|it| outline(it) == certain || explains(it))
-}
-
-/// Checks whether the history is a run with all of its events, in the order of their recording.
-fn is_intact_run(history: &History) -> bool {
-    history.is_run()
-        && !history.has_gaps()
-        && history.ops().all(|op| !op.lacks_invocation())
-        && doubts::reorder(history).is_none()
 }
 
 fn undecide(cells: &mut BTreeMap<Model, Cell>, models: Vec<Model>, why: String) {

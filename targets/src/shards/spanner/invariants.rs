@@ -171,9 +171,10 @@ impl Invariants {
         for effect in effects {
             late = late.or(self.check_reply(id, effect, now));
         }
-        let is_strict = node.rules.is_strict.unwrap_or(self.faulty.is_empty());
-        match (late.filter(|_| is_strict), self.outside) {
+        let is_checked = self.faulty.is_empty() || node.rules.is_strict == Some(true);
+        match (late.filter(|_| is_checked), self.outside) {
             (None, _) => Ok(()),
+            (_, Some(_)) if node.rules.is_strict == Some(false) => Ok(()),
             (Some(broken), None) => Err(broken),
             (Some((property, detail)), Some((wrong, error))) => {
                 let (error, bound) = (millis(error), millis(node.rules.uncertainty));

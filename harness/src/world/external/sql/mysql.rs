@@ -23,7 +23,7 @@ impl From<Error> for SqlError {
         // No access to the server, the database or a table; unknown database.
         const PERMANENT: [u16; 6] = [1045, 1130, 1698, 1044, 1142, 1049];
         let Error::Server(server_error) = &error else {
-            return SqlError::no_answer(crate::usage::with_sources(&error));
+            return SqlError::no_answer(error.to_string());
         };
         SqlError {
             message: server_error.message.clone(),
