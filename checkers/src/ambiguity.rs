@@ -357,9 +357,9 @@ pub fn find_foreign_change<'h>(
     move |events, is_weak| {
         let ops = history.ops_at(events);
         let keys: BTreeSet<_> = ops.iter().map(OpView::key).collect();
-        let change = keys.iter().chain([&None]).filter_map(|key| changes.get(key)).find(|change| {
-            !keys.contains(&change.key()) && ops.iter().any(|op| !op.precedes(change))
-        });
+        let change = (keys.iter().chain([&None]).filter_map(|key| changes.get(key)))
+            .filter(|it| !keys.contains(&it.key()) && ops.iter().any(|op| !op.precedes(it)))
+            .min_by_key(|it| it.position);
         let is_late = is_weak && ops.iter().any(|op| op.output() == Some(history.initial()));
         let is_own = |it: &OpView<'_>| ops.iter().all(|op| op.process() == it.process());
         let change = change.or(setup.as_ref().filter(|it| is_late && !is_own(it)));

@@ -20,6 +20,9 @@ def execute(f, tube, value):
     if f == "enqueue":
         server.put(str(value), ttr=10)
         return {"type": "ok", "value": value}
+    if f == "redrive":
+        # There are no dead letters to move back.
+        return {"type": "ok", "value": None}
     try:
         job = server.reserve(timeout=0)
     except greenstalk.TimedOutError:

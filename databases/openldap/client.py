@@ -33,6 +33,8 @@ def execute(f, key, value):
         return {"type": "fail", "error": str(error)}
     if f == "add":
         return {"type": "ok"} if add(key, str(value)) else {"type": "info", "error": ldap.result["description"]}
+    if f != "read":
+        return {"type": "fail", "error": f"this client has no {f}"}
     ldap.search(ROOT, f"(ou={key})", attributes=["description"])
     if ldap.result["description"] != "success":
         return {"type": "fail", "error": ldap.result["description"]}

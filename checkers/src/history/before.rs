@@ -220,10 +220,11 @@ impl History {
         }
         accesses.sort_by_key(|access| access.object);
         let registers = || accesses.chunk_by(|a, b| a.object == b.object);
-        let first = registers().flat_map(|accesses| old_values(accesses, &BTreeSet::new(), &scans));
+        let is_timed = self.has_real_time();
+        let first = registers().flat_map(|it| old_values(it, &BTreeSet::new(), &scans, is_timed));
         let known: BTreeSet<_> = first.filter(|it| !it.is_null()).cloned().collect();
         let values = registers().flat_map(|accesses| {
-            let old = old_values(accesses, &known, &scans);
+            let old = old_values(accesses, &known, &scans, is_timed);
             old.into_iter().map(|value| (accesses[0].object, value.clone()))
         });
         Some(values.collect())
@@ -284,14 +285,20 @@ fn old_values<'a>(
     accesses: &[Access<'a>],
     known: &BTreeSet<Value>,
     scans: &[Scan<'_>],
+    is_timed: bool,
 ) -> Vec<&'a Value> {
     let (writes, tries): (Vec<_>, Vec<_>) = accesses.iter().partition(|access| access.writes);
     let reads: Vec<&Access<'a>> = tries.iter().copied().filter(|read| read.end.is_some()).collect();
     let first_end = writes.iter().filter_map(|write| write.end).min();
     let begun = first_writes(accesses);
+    // Without real time, only the reader's own writes are known to be earlier.
+    let own = writes.iter().rev().filter(|write| !is_timed && write.end.is_some());
+    let own: BTreeMap<_, _> = own.map(|write| (write.process, write.end)).collect();
     // A stale read may return the empty list at any time.
     let is_first = |read: &&&Access<'_>| {
-        first_end.is_none_or(|end| read.begin < end) || matches!(read.value.as_items(), Some([]))
+        let is_unordered = !is_timed && !begun.contains_key(read.value);
+        let end = if is_unordered { own.get(&read.process).copied().flatten() } else { first_end };
+        end.is_none_or(|end| read.begin < end) || matches!(read.value.as_items(), Some([]))
     };
     let first = || reads.iter().filter(is_first).filter(|read| !read.value.is_null());
     let is_unwritten =
@@ -369,6 +376,7 @@ type Scan<'a> = (Range<OpIndex>, Predicate, Vec<&'a Value>);
 /// refused without the value that it found may have read `null`.
 struct Access<'a> {
     object: Object<'a>,
+    process: Process,
     value: &'a Value,
     writes: bool,
     begin: OpIndex,
@@ -404,11 +412,12 @@ fn collect<'a>(
     let refused = refusal(op).filter(|_| op.outcome == EventType::Fail && op.verb() == "cas");
     let has_answer = op.outcome == EventType::Ok || refused.is_some();
     let may_read = has_answer || (op.verb() == "cas" && op.outcome != EventType::Fail);
+    let (process, begin) = (op.process(), op.invoke.index);
     let mut add = |register, value, writes: bool| {
         if writes || may_read || is_seen {
             let end = op.complete.filter(|_| has_answer || is_seen && !writes).map(|it| it.index);
             let object = (op.key(), register);
-            accesses.push(Access { object, value, writes, begin: op.invoke.index, end });
+            accesses.push(Access { object, process, value, writes, begin, end });
         }
     };
     let output = if is_transaction(op) { Some(best_event(op).value()) } else { op.output() };
@@ -422,8 +431,8 @@ fn collect<'a>(
         "write" => add(None, op.input(), true),
         "cas" if let Some(Some(seen)) = refused => add(None, seen, false),
         "cas" if refused.is_some() => {
-            let (object, begin) = ((op.key(), None), op.invoke.index);
-            accesses.push(Access { object, value: &Value::Null, writes: false, begin, end: None });
+            let (object, value) = ((op.key(), None), &Value::Null);
+            accesses.push(Access { object, process, value, writes: false, begin, end: None });
         }
         "cas" => {
             let Some([old, new]) = op.input().as_list() else { return Some(()) };

@@ -133,9 +133,7 @@ impl History {
         }
         let was_written = |op: &OpView<'_>, value| {
             let write = written.get(&(op.key(), value));
-            write.is_some_and(|end| {
-                *end < Some(op.invoke.index) && *is_timed || !self.has_real_time()
-            })
+            write.is_some_and(|end| *end < Some(op.invoke.index) && *is_timed)
         };
         // In a lease, `null` is the missing key, and 0 is a holder like any other.
         let is_lease = creates && read().next().is_none();

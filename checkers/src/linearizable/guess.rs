@@ -65,9 +65,7 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
 /// a set, so it does not show which one gets the numbers.
 fn counters_and_sets(history: &History) -> Vec<ModelKind> {
     let needs_counter = |op: OpView<'_>| match op.verb() {
-        "read" => op.output().is_some_and(|it| {
-            it.is_number() || it.as_str().is_some_and(|it| it.parse::<i64>().is_ok())
-        }),
+        "read" => op.output().is_some_and(is_number),
         _ => op.f().as_str() != "add",
     };
     let needs_set = |op: OpView<'_>| match op.verb() {
@@ -83,6 +81,10 @@ fn counters_and_sets(history: &History) -> Vec<ModelKind> {
     }
 }
 
+fn is_number(value: &Value) -> bool {
+    value.is_number() || value.as_str().is_some_and(|it| it.parse::<i64>().is_ok())
+}
+
 /// Returns whether all operations add numbers, and one returns neither its argument nor 0 or 1.
 /// That may be the sum of a counter, or something that a set does not define, such as a revision.
 /// If a negative number or a fraction is added, 0 and 1 are likely sums, too.
@@ -91,8 +93,6 @@ fn may_return_sums(history: &History) -> bool {
         let result = op.output().filter(|result| *result != op.input());
         let may_sum_to_bit =
             !matches!(op.input(), Value::Int(0..) | Value::BigInt(_) | Value::Null);
-        let is_number =
-            |it: &Value| it.is_number() || it.as_str().is_some_and(|it| it.parse::<i64>().is_ok());
         result
             .is_some_and(|it| is_number(it) && (may_sum_to_bit || !matches!(it, Value::Int(0 | 1))))
     };

@@ -104,7 +104,10 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     smaller.shrink(observers);
     let has_sums = matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
     // Without its take, any item would seem to have been there; without an add, to be duplicated.
-    if !has_sums && !needs_items || smaller.anomaly.as_deref() == Some("lost-update") {
+    // Without its acquire, any release would seem wrong.
+    let is_release = is_lock && smaller.best.ops().last().is_some_and(|op| op.verb() == "release");
+    if !has_sums && !needs_items && !is_release || smaller.anomaly.as_deref() == Some("lost-update")
+    {
         smaller.shrink(singles);
         smaller.shrink(empty_writes);
     }

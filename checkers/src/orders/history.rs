@@ -343,8 +343,7 @@ impl<'h> OrderHistory<'h> {
         for item in items(op, book, "moves")? {
             let id = text(item, "order").ok_or_else(|| malformed(op, "an order in each move"))?;
             let at = int(op, item, "at")?;
-            let at =
-                if at == 0 || int(op, book, "now")? == 0 { 0 } else { at.saturating_sub(offset) };
+            let at = if at == 0 { 0 } else { at.saturating_sub(offset) };
             let [to, why] = ["to", "why"].map(|name| text(item, name).unwrap_or_default());
             self.orders.entry(id).or_default().moves.push(StageChange { at, to, why });
         }

@@ -9,6 +9,7 @@
 use super::Violation;
 use super::history::{CLOCK_TOLERANCE, Order, OrderHistory};
 use crate::history::OpView;
+use crate::value::Value;
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let open = facts.orders.iter().filter_map(|(id, order)| {
@@ -32,7 +33,8 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
 
 /// Names an open order without times, which may have been placed before or after the wait.
 pub(super) fn undated(facts: &OrderHistory<'_>) -> Option<String> {
-    let is_timed = facts.book?.invoke.is_timed();
+    let is_timed = facts.book?.invoke.is_timed()
+        && facts.book?.output()?.get("now").is_some_and(Value::is_number);
     let is_dated = |order: &Order<'_>| is_timed && order.moves.iter().any(|it| it.at != 0);
     let (id, _) = facts.orders.iter().find(|(_, it)| it.end() == "open" && !is_dated(it))?;
     Some(format!("order {id} is open, and no time shows whether it was placed after the drain"))

@@ -69,11 +69,11 @@ pub fn check_until(
     report
 }
 
-/// Applies the rules for keys, and searches briefly without them: only the requested models imply
-/// them, so they say nothing about other models.
+/// Applies the rules for keys, and searches briefly without those of sessions and real time: only
+/// the requested models imply them, so they say nothing about other models.
 fn refute(history: &History, options: &Options, stop: &(dyn Fn() -> bool + Sync)) -> CheckerReport {
-    let (keys, if_order_unknown) = (KeyRules::default(), IfOrderUnknown::Search);
-    let mut search = Options { keys, if_order_unknown, ..options.clone() };
+    let keys = KeyRules { sequential: false, linearizable: false, ..options.keys };
+    let mut search = Options { keys, if_order_unknown: IfOrderUnknown::Search, ..options.clone() };
     if options.workload != Some(Workload::Register) {
         return check_until(history, &search, stop);
     }
@@ -81,16 +81,17 @@ fn refute(history: &History, options: &Options, stop: &(dyn Fn() -> bool + Sync)
     let mut report = check_until(history, &rules, stop);
     (search.choices, search.steps) = (0, options.steps.min(STEPS_OTHERS));
     let searched = check_until(history, &search, stop);
-    if report.valid == Valid::False {
-        let requested = options.requested_models();
-        let implies_all = |model: &Model| requested.iter().all(|it| model.implies(*it));
-        let violated = Family::Transactions.models().filter(implies_all);
-        report.models = searched.models;
-        report.models.extend(violated.map(|model| (model.name().into(), Valid::False)));
-        add_boundary(&mut report, options);
-    } else if searched.valid != Valid::Unknown {
+    if report.valid != Valid::False && searched.valid != Valid::Unknown {
         return searched;
     }
+    let (requested, valid) = (options.requested_models(), report.valid);
+    let follows = Family::Transactions.models().filter(|model| match valid {
+        Valid::False => requested.iter().all(|it| model.implies(*it)),
+        _ => valid == Valid::True && requested.iter().any(|it| it.implies(*model)),
+    });
+    report.models = searched.models;
+    report.models.extend(follows.map(|model| (model.name().into(), valid)));
+    add_boundary(&mut report, options);
     CheckerReport { why: report.why.or_else(|| Some(BY_RULES.to_owned())), ..report }
 }
 

@@ -298,8 +298,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let cleared = without_clears.map(|it| (it, ambiguity::CLEARS.to_owned()));
     // Each doubt may excuse another violation, so they are also combined.
     let mut combined = Vec::new();
-    let others = cleared.into_iter().chain(ambiguity::other_results(history));
-    for (reading, why) in others.chain(initial_item(history, &claims.objects)) {
+    for (reading, why) in cleared.into_iter().chain(ambiguity::other_results(history)) {
         let (reordered, of_order) = reorder(&reading).unzip();
         let excerpt = reordered.as_ref().filter(|_| history.lacks_beginning());
         let attempts = [Some(&reading), excerpt].map(|it| it?.with_earlier_attempts());
@@ -317,9 +316,10 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     all.extend(reordered.into_iter().chain(both).chain(combined));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
     let rests = [(history.without_assumed_refusals(), REFUSALS), (history.without_cut_line(), CUT)];
-    for (rest, why) in rests.into_iter().filter_map(|(rest, why)| Some((rest?, why))) {
+    let rests = rests.into_iter().filter_map(|(rest, why)| Some((rest?, why.to_owned())));
+    for (rest, why) in initial_item(history, &claims.objects).into_iter().chain(rests) {
         let others = readings(&rest, claims);
-        all.extend([(rest, why.to_owned())].into_iter().chain(others));
+        all.extend([(rest, why)].into_iter().chain(others));
     }
     all
 }

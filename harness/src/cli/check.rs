@@ -96,6 +96,9 @@ impl Args {
         let places: Vec<_> = self.outputs().flat_map(std::path::absolute).collect();
         let repeats = (1..places.len()).any(|at| places[..at].contains(&places[at]));
         ensure!(!repeats, usage_error("--dot, --html and --minimal need different files"));
+        if let Some(lost) = places.iter().filter_map(|it| it.parent()).find(|it| !it.is_dir()) {
+            return Err(usage_error(format!("cannot write to {}: no such folder", lost.display())));
+        }
         self.outputs().try_for_each(|path| load::protect(&self.history, path))
     }
 

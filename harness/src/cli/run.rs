@@ -228,7 +228,7 @@ impl Args {
         let start = done.folder.file_name().unwrap_or_default().to_string_lossy();
         let path = folder.join(format!("{}-{start}.json", done.plan.name()));
         if let Err(error) = results::write_json(&path, &done.plan) {
-            crate::errln!("warning: {error:#}");
+            errln!("warning: {error:#}");
         } else if self.options.output.format == Format::Text {
             outln!("plan kept in {}", path.display());
         }

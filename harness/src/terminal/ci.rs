@@ -53,8 +53,7 @@ pub fn report<T>(
     let is_printed = junit.is_some_and(output::is_stdout);
     ensure!(!is_printed, usage_error("--junit needs a file, because the verdict goes to stdout"));
     let mut results = Results::default();
-    let is_replaced =
-        |it: &&Path| *it != Path::new(output::STDERR) && (!it.exists() || it.is_file());
+    let is_replaced = |it: &&Path| !output::is_descriptor(it) && (!it.exists() || it.is_file());
     if let Some(path) = junit.filter(is_replaced) {
         path.parent().map_or(Ok(()), output::create_folder)?;
         write_junit(path, &[suite("quorate", 0.0, &[unloaded("the run did not end")])])?;

@@ -10,8 +10,10 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
-/// The file name that means stderr.
-pub const STDERR: &str = "/dev/stderr";
+/// Checks whether a file name means a file that is open already, and must not be replaced.
+pub fn is_descriptor(path: &Path) -> bool {
+    ["/dev/stderr", "/dev/fd", "/proc/self/fd"].iter().any(|it| path.starts_with(it))
+}
 
 /// Checks whether a file name means stdout. The device may lead to a log, which must stay.
 pub fn is_stdout(path: &Path) -> bool {
@@ -23,7 +25,7 @@ pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> R
     if is_stdout(path) {
         let mut bytes = Vec::new();
         return write(&mut bytes).map(|()| out::bytes(&bytes));
-    } else if path == Path::new(STDERR) {
+    } else if is_descriptor(path) && (path.ends_with("stderr") || path.ends_with("2")) {
         return write(&mut io::stderr().lock());
     }
     let cannot = |error| file_error(error, format!("cannot write {}", path.display()));
@@ -32,6 +34,9 @@ pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> R
         write(&mut out).and_then(|()| out.flush().map_err(cannot))
     };
     let path = match fs::metadata(path) {
+        _ if is_descriptor(path) => {
+            return fill(fs::File::options().append(true).open(path).map_err(cannot)?);
+        }
         // Keep a link to a file, and replace the file behind it.
         Ok(data) if data.is_file() => path.canonicalize().map_err(cannot)?,
         Err(_) if !path.is_symlink() => path.to_path_buf(),

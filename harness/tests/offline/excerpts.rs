@@ -96,6 +96,18 @@ fn a_key_is_not_complete_without_the_writes_of_several_keys() {
 }
 
 #[test]
+fn a_key_includes_the_earliest_operation_that_may_have_changed_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let (read, mset) = (("read", r#""b""#, "null"), ("write", r#"["a","b"]"#, "[3,4]"));
+    let ops = [("write", r#""b""#, "2"), ("flushall", "null", "null"), read, mset];
+    let ops = [&ops[..], &[("read", r#""b""#, "4")]].concat();
+    fs::write(folder.path().join("all.jsonl"), lines(&ops)).unwrap();
+    let part = quorate(folder.path(), &["show", "all.jsonl", "--key", "b", "--format", "json"]);
+    fs::write(folder.path().join("part.jsonl"), part.stdout).unwrap();
+    expect(&quorate(folder.path(), &["check", "part.jsonl"]), 2);
+}
+
+#[test]
 fn an_excerpt_beside_the_plan_of_its_run_is_still_an_excerpt() {
     let folder = tempfile::tempdir().unwrap();
     expect(&quorate(folder.path(), &["sim", "raft-kv", "--seed", "1", "-t", "1s", "-q"]), 0);

@@ -305,6 +305,9 @@ fn side_outputs_do_not_change_the_result() {
     assert!(minimal.lines().all(|line| line.starts_with('{')), "{minimal}");
     let junit = shell(r#""$0" run null -t 50ms -q --junit /dev/stderr 2>log >out; cat log"#, 0);
     assert_eq!(junit.matches("<testsuites").count(), 1, "{junit}");
+    let log = shell(r#"echo a >log; "$0" check bad.jsonl --dot /dev/fd/3 3>>log >out; cat log"#, 0);
+    assert!(log.starts_with("a\n") && log.contains("digraph"), "{log}");
+    shell(r#""$0" check bad.jsonl --html no/such/file"#, 254);
     shell(r#"GITHUB_STEP_SUMMARY=no/such/file "$0" run null -t 50ms -q"#, 0);
     shell(r#""$0" hunt raft-kv --seeds 1 --results bad.jsonl/results"#, 254);
     shell(r#""$0" node raft-kv --id n1 --data d --members n2,n3"#, 254);

@@ -128,7 +128,7 @@ impl MessageLog {
         if self.messages.len() >= self.limit {
             self.messages.pop_front();
         }
-        let text = debug_text(message).into();
+        let text = truncated(TEXT_MAX, |out| write!(out, "{message:?}")).into();
         let (outcome, ended, again) = (Fate::Open, None, None);
         let record = MessageRecord { number, from, to, sent, outcome, ended, again, text };
         self.messages.push_back(record);
@@ -144,11 +144,6 @@ impl MessageLog {
             _ => (message.outcome, message.ended) = (outcome, Some(at)),
         }
     }
-}
-
-/// Formats a message as truncated debug text.
-fn debug_text(message: &dyn Debug) -> String {
-    truncated(TEXT_MAX, |out| write!(out, "{message:?}"))
 }
 
 /// Returns the text that `format` writes, cut after `max` bytes.
@@ -193,8 +188,8 @@ mod tests {
 
     #[test]
     fn long_texts_are_cut_between_characters() {
-        assert_eq!(debug_text(&"short"), "\"short\"");
-        let long = debug_text(&"é".repeat(TEXT_MAX));
+        assert_eq!(truncated(TEXT_MAX, |out| out.write_str("short")), "short");
+        let long = truncated(TEXT_MAX, |out| write!(out, "a{}", "é".repeat(TEXT_MAX)));
         assert!(long.len() <= TEXT_MAX + '…'.len_utf8() && long.ends_with("é…"), "{long}");
     }
 }

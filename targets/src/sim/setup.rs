@@ -25,8 +25,15 @@ impl Setup {
     /// Returns a healthy cluster of `nodes` nodes, with the default conditions.
     #[must_use]
     pub fn new(nodes: u16) -> Setup {
+        let members: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
+        let config = |id: &NodeId| Config {
+            id: *id,
+            members: members.clone(),
+            bugs: Vec::new(),
+            options: std::collections::BTreeMap::new(),
+        };
         Setup {
-            nodes: configs(nodes),
+            nodes: members.iter().map(config).collect(),
             conditions: Conditions::default(),
             timers: true,
             detail: Detail::Events,
@@ -49,16 +56,4 @@ impl Setup {
         }
         self
     }
-}
-
-/// Returns the configurations of the nodes n1 to nN, without bugs and options.
-fn configs(nodes: u16) -> Vec<Config> {
-    let members: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
-    let config = |id: &NodeId| Config {
-        id: *id,
-        members: members.clone(),
-        bugs: Vec::new(),
-        options: std::collections::BTreeMap::new(),
-    };
-    members.iter().map(config).collect()
 }

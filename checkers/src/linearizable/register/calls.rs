@@ -1,7 +1,7 @@
 //! Compact operations of one register: values are numbers, and times are event indices.
 
 use crate::history::{EventType, EventView, KeyGroup, OpView};
-use crate::linearizable::by_model::{ModelCalls, interval, malformed_input};
+use crate::linearizable::by_model::{ModelCalls, interval, malformed_input, unsupported};
 use crate::linearizable::options::Unknown;
 use crate::linearizable::values::Numbers;
 use crate::model::{Register, RegisterInput, RegisterOutput};
@@ -108,12 +108,7 @@ fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>
         }
         ("cas", EventType::Fail) => refused(names, op)?,
         ("read" | "write", _) => None,
-        (f, _) => {
-            return Err(Unknown::Input(format!(
-                "`{f}` at index {} is not an operation of a register",
-                op.invoke.index
-            )));
-        }
+        _ => return Err(unsupported(op, "a register")),
     };
     Ok(action)
 }

@@ -15,6 +15,7 @@
 //!   acknowledged before it began.
 //!
 //! After a clock fault, these three are checked only on request. A violation then names the clock.
+//! With `isolation=serializable`, a clock outside its bound excuses it.
 
 use super::clock::{CONFIRMED_FOR, MS, Timestamp};
 use super::tablet::Lease;
