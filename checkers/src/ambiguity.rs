@@ -302,12 +302,26 @@ pub fn change_of_other_keys(history: &History) -> impl Fn(&Anomaly) -> Option<St
     let find = find_foreign_change(history);
     move |anomaly| {
         let change = find(&anomaly.ops, anomaly.checker != linearizable::CHECKER);
-        let change = change.filter(|_| anomaly.checker != recovery::CHECKER)?;
-        let (f, at) = (change.f(), change.invoke.index);
-        Some(format!(
-            "`{f}` at index {at} may concern other keys. Record it for each key, or leave it out"
-        ))
+        change.filter(|_| anomaly.checker != recovery::CHECKER).map(concerns_others)
     }
+}
+
+/// Describes a change of other keys that no checker has compared with the later reads of those.
+pub fn unchecked_change(history: &History) -> Option<String> {
+    history.ops().find(|op| op.key().is_none_or(|it| it.as_list().is_some()))?;
+    let reads = history.ops().filter(|op| op.key().is_some() && asks(op.verb()));
+    let reads: Vec<_> = reads.filter_map(|op| op.output().and(op.end())).collect();
+    let change = (!reads.is_empty()).then(|| find_foreign_change(history)(&reads, false))?;
+    change.filter(|op| !asks(op.verb())).map(concerns_others)
+}
+
+fn concerns_others(op: OpView<'_>) -> String {
+    let (f, at) = (op.f(), op.invoke.index);
+    format!("`{f}` at index {at} may concern other keys. Record it for each key, or leave it out")
+}
+
+fn asks(verb: &str) -> bool {
+    ASKS.contains(&verb) || verb == "contains"
 }
 
 /// Returns a function that finds an operation on another key that may have changed the results of
@@ -316,7 +330,6 @@ pub fn find_foreign_change<'h>(
     history: &'h History,
 ) -> impl Fn(&[OpIndex], bool) -> Option<OpView<'h>> {
     let harmless = ["acquire", "crash", "init", "keys", "mget", "ping", "release", "scan", "size"];
-    let asks = |f: &str| ASKS.contains(&f) || f == "contains";
     let has_unnamed = history.ops().any(|op| op.key().is_none() && asks(op.verb()));
     let first = history.ops().find(|op| op.key().is_some());
     // A key is absent, single or a list. `MGET` and `BLPOP` have another form than their writes.
@@ -358,7 +371,8 @@ pub fn find_foreign_change<'h>(
         let ops = history.ops_at(events);
         let keys: BTreeSet<_> = ops.iter().map(OpView::key).collect();
         let change = (keys.iter().chain([&None]).filter_map(|key| changes.get(key)))
-            .filter(|it| !keys.contains(&it.key()) && ops.iter().any(|op| !op.precedes(it)))
+            .filter(|it| !keys.contains(&it.key()))
+            .filter(|it| !history.has_real_time() || ops.iter().any(|op| !op.precedes(it)))
             .min_by_key(|it| it.position);
         let is_late = is_weak && ops.iter().any(|op| op.output() == Some(history.initial()));
         let is_own = |it: &OpView<'_>| ops.iter().all(|op| op.process() == it.process());

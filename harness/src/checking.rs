@@ -38,6 +38,7 @@ pub use minimize::minimize;
 pub use model_options::{ModelOptions, models};
 pub use spelling::as_recorded;
 
+use quorate_checkers::ambiguity;
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::linearizable;
@@ -161,6 +162,13 @@ fn check_until(
             return (Some(assumed), verdict);
         }
     } else if !request.starts_empty {
+        if verdict.valid == Valid::True
+            && (!request.claims.objects.is_empty()
+                || doubts::checks_by_key(history, &request.claims))
+            && let Some(why) = ambiguity::unchecked_change(history)
+        {
+            return (None, undecided(why));
+        }
         doubts::doubt_other_models(history, &request.claims, &mut verdict);
     }
     if verdict.valid == Valid::True

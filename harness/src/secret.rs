@@ -101,7 +101,7 @@ pub fn reveal_option(name: &str, shown: &str) -> String {
         return reveal(shown);
     }
     let original = locked(&HIDDEN).get(&format!("{name}={MARK}")).cloned();
-    original.or_else(|| std::env::var(VARIABLE).ok()).unwrap_or_default()
+    original.or_else(|| std::env::var(VARIABLE).ok()).unwrap_or_else(|| MARK.to_owned())
 }
 
 /// Replaces the passwords in the arguments of a program.
@@ -128,14 +128,24 @@ pub fn reveal_arguments(shown: &[String]) -> Vec<String> {
     original.split('\0').take(shown.len()).map(str::to_owned).collect()
 }
 
+/// Refuses a revealed text that needs the variable, unless that is set. `name` says what it is.
+pub fn require(name: &str, text: &str) -> Result<(), String> {
+    let is_missing = text.contains(MARK) && std::env::var(VARIABLE).is_err();
+    if is_missing {
+        Err(format!("the password of {name} is missing: set {VARIABLE}"))
+    } else {
+        Ok(())
+    }
+}
+
 /// Returns a URL with its password. That of a running server may also be in the variable alone.
 pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     let mut url = reveal(shown);
     let variable = std::env::var(VARIABLE).ok();
     let may_lack_password = is_running && !url.contains(MARK);
     if url.contains(MARK) {
-        let why = || format!("the password of {shown} is missing: set {VARIABLE}");
-        let password = text::url(variable.as_deref().ok_or_else(why)?).replace('/', "%2F");
+        require(shown, &url)?;
+        let password = text::url(variable.as_deref().unwrap_or_default()).replace('/', "%2F");
         url = url.replace(MARK, &password);
         locked(&PASSWORDS).insert(password);
     }

@@ -149,7 +149,7 @@ struct Drain {
     missing: Arc<Mutex<BTreeSet<Value>>>,
     /// Whether dead letters are moved back.
     redrive: bool,
-    /// Whether the last operation was a dequeue that brought no message.
+    /// Whether the last operation was a dequeue that did not fail, but brought no message.
     is_stalled: bool,
 }
 
@@ -161,7 +161,8 @@ impl Task for Drain {
 
     fn update(&mut self, event: &Event) -> Progress {
         let mut missing = self.missing.lock().unwrap_or_else(PoisonError::into_inner);
-        self.is_stalled = event.f.as_str() == "dequeue" && event.value.is_null();
+        self.is_stalled =
+            event.f.as_str() == "dequeue" && event.kind != EventType::Fail && event.value.is_null();
         match (event.kind, &event.value) {
             (EventType::Ok, Value::Null) if event.f.as_str() == "redrive" => Progress::Partial,
             (EventType::Ok, Value::Null) if missing.is_empty() => Progress::Complete,

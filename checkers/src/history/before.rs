@@ -292,11 +292,13 @@ fn old_values<'a>(
     let first_end = writes.iter().filter_map(|write| write.end).min();
     let begun = first_writes(accesses);
     // Without real time, only the reader's own writes are known to be earlier.
-    let own = writes.iter().rev().filter(|write| !is_timed && write.end.is_some());
-    let own: BTreeMap<_, _> = own.map(|write| (write.process, write.end)).collect();
+    let ended = || writes.iter().rev().filter(|write| !is_timed && write.end.is_some());
+    let own: BTreeMap<_, _> = ended().map(|write| (write.process, write.end)).collect();
+    let mine: BTreeSet<_> = ended().map(|write| (write.process, write.value)).collect();
     // A stale read may return the empty list at any time.
     let is_first = |read: &&&Access<'_>| {
-        let is_unordered = !is_timed && !begun.contains_key(read.value);
+        let is_unordered = !is_timed && !begun.contains_key(read.value)
+            || mine.contains(&(read.process, read.value));
         let end = if is_unordered { own.get(&read.process).copied().flatten() } else { first_end };
         end.is_none_or(|end| read.begin < end) || matches!(read.value.as_items(), Some([]))
     };

@@ -124,7 +124,7 @@ impl<'a> Queue<'a> {
             queue.initial[number] += 1;
         }
         // Anything but a number may be the error of a crashed take, unless it is a known message.
-        let mut unclear = Vec::new();
+        let (mut unclear, mut refused) = (Vec::new(), None);
         for op in group.ops() {
             let value = op.complete.map(EventView::value).filter(|value| !value.is_null());
             match op.verb() {
@@ -139,11 +139,14 @@ impl<'a> Queue<'a> {
                 }
                 "dequeue" => queue.dequeue(op, value),
                 "drain" => queue.drain(op, value, findings),
-                _ if op.outcome == EventType::Fail => {}
+                _ if op.outcome == EventType::Fail => refused = refused.max(Some(end(&op))),
                 _ if op.outcome == EventType::Ok => queue.redriven = queue.redriven.max(op.end()),
                 _ => queue.redriven = Some(OpIndex::NEVER),
             }
         }
+        // If the last `redrive` failed, the dead letters have not returned.
+        queue.redriven =
+            if refused > queue.redriven { Some(OpIndex::NEVER) } else { queue.redriven };
         for (op, value) in unclear {
             let is_known = |it: &Value| queue.numbers.contains_key(it);
             let is_batch = |all: &[Value]| !all.is_empty() && all.iter().all(is_known);

@@ -399,6 +399,9 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
         .map(|op| match kind {
             ModelKind::Register => of_register(&mut groups, &op),
             ModelKind::Set => Some(groups.member(op.input())),
+            ModelKind::Mutex | ModelKind::OwnedLock if op.outcome == EventType::Fail => {
+                Some(groups.fresh())
+            }
             ModelKind::Mutex | ModelKind::OwnedLock if op.verb() == "acquire" => {
                 Some(*holds.entry(op.process()).insert_entry(groups.fresh()).get())
             }

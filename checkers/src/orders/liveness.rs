@@ -46,5 +46,5 @@ fn is_older(order: &Order<'_>, drain: &OpView<'_>, book: &OpView<'_>) -> bool {
     let took = book.complete.map_or(0, |end| end.time().0.saturating_sub(book.invoke.time().0));
     let latest = i128::from(drain.invoke.time().0) - i128::from(took) - i128::from(CLOCK_TOLERANCE);
     order.seen.iter().any(|seen| seen.stage.is_some() && seen.end < drain.invoke.index)
-        || order.moves.iter().any(|it| it.at > 0 && i128::from(it.at) < latest)
+        || order.moves.iter().any(|it| it.at != 0 && i128::from(it.at) < latest)
 }

@@ -180,7 +180,7 @@ pub(super) fn doubt(
 }
 
 /// Checks whether models or guarantees assume that each operation concerns only its own key.
-fn checks_by_key(history: &History, claims: &Claims) -> bool {
+pub(super) fn checks_by_key(history: &History, claims: &Claims) -> bool {
     // These checkers notice a missing key, but take a list of keys for a single one.
     let needs_lists = [&CAUSAL_REVERSE, &MONOTONIC, &SET, &TOTAL_QUEUE]
         .iter()

@@ -72,8 +72,11 @@ impl Queue<'_> {
         self.ops.iter().filter(found_empty).all(|empty| {
             let redriven = self.ops.iter().any(|op| {
                 let end = if op.outcome == EventType::Ok { last_event(op) } else { u32::MAX };
-                let happened = op.outcome != EventType::Fail;
-                op.f().as_str() == "redrive" && happened && end > empty.invoke.index.0
+                let is_repeated = self.ops.iter().any(|it| {
+                    it.f() == op.f() && it.output().is_some() && last_event(it) > last_event(op)
+                });
+                let counts = op.outcome != EventType::Fail || !is_repeated;
+                op.f().as_str() == "redrive" && counts && end > empty.invoke.index.0
             });
             let holds = |op: &&OpView<'_>| match op.outcome {
                 EventType::Ok => false,
