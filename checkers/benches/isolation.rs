@@ -90,13 +90,13 @@ fn weak_levels(rows: &Rows, txns: usize) {
     for level in Level::ALL {
         let operations = txns * shape.ops;
         rows.row(&format!("weak: {}", level.model()), operations, || {
-            weak::check(&ReadsFrom::new(&table), level).valid()
+            weak::check(&ReadsFrom::new(&table), level, &|| false).valid()
         });
         rows.row(&format!("weak: {}, from text", level.model()), operations, || {
             let loaded = read(text.as_bytes(), "bench", Format::Plume, Reading::default()).unwrap();
             let table = Table::from_history(&loaded.history).unwrap();
             drop(loaded);
-            weak::check(&ReadsFrom::new(&table), level).valid()
+            weak::check(&ReadsFrom::new(&table), level, &|| false).valid()
         });
     }
 }

@@ -163,8 +163,7 @@ fn check_until(
         }
     } else if !request.starts_empty {
         if verdict.valid == Valid::True
-            && (!request.claims.objects.is_empty()
-                || doubts::checks_by_key(history, &request.claims))
+            && doubts::checks_by_key(history, &request.claims)
             && let Some(why) = ambiguity::unchecked_change(history)
         {
             return (None, undecided(why));

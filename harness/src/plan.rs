@@ -325,12 +325,6 @@ impl Plan {
         }
     }
 
-    /// Returns whether there is no load, so that the user can watch the nodes on their own, like
-    /// Maelstrom at rate 0.
-    pub fn has_no_load(&self) -> bool {
-        self.is_maelstrom() && self.rate <= 0.0
-    }
-
     /// Returns the name of the folder that holds the runs of this target and workload.
     pub fn name(&self) -> String {
         format!("{}-{}", self.target, self.workload)

@@ -131,11 +131,8 @@ pub fn reveal_arguments(shown: &[String]) -> Vec<String> {
 /// Refuses a revealed text that needs the variable, unless that is set. `name` says what it is.
 pub fn require(name: &str, text: &str) -> Result<(), String> {
     let is_missing = text.contains(MARK) && std::env::var(VARIABLE).is_err();
-    if is_missing {
-        Err(format!("the password of {name} is missing: set {VARIABLE}"))
-    } else {
-        Ok(())
-    }
+    let why = || format!("the password of {name} is missing: set {VARIABLE}");
+    if is_missing { Err(why()) } else { Ok(()) }
 }
 
 /// Returns a URL with its password. That of a running server may also be in the variable alone.

@@ -216,7 +216,8 @@ pub struct Sockets {
     client: TcpListener,
     client_addr: SocketAddr,
     peer: TcpListener,
-    peer_addr: SocketAddr,
+    /// The address for peers.
+    pub peer_addr: SocketAddr,
 }
 
 impl Sockets {
@@ -225,11 +226,6 @@ impl Sockets {
         let (client, client_addr) = listen(options.client_listen, "clients", options).await?;
         let (peer, peer_addr) = listen(options.peer_listen, "peers", options).await?;
         Ok(Sockets { client, client_addr, peer, peer_addr })
-    }
-
-    /// Returns the address for peers.
-    pub fn peer_addr(&self) -> SocketAddr {
-        self.peer_addr
     }
 }
 
@@ -251,7 +247,8 @@ async fn listen(
 
 /// A node hosted in this process. It runs while [`Host::run_until`] does.
 pub struct Host {
-    client_addr: SocketAddr,
+    /// The address for clients.
+    pub client_addr: SocketAddr,
     peer_addr: SocketAddr,
     node_loop: NodeLoop<JournalFile>,
     inbox: mpsc::Receiver<InboxItem>,
@@ -298,11 +295,6 @@ impl Host {
         let node_loop = NodeLoop::new(id, node, journal, clock, rng, outboxes);
         let Sockets { client_addr, peer_addr, .. } = sockets;
         Ok(Host { client_addr, peer_addr, node_loop, inbox, tasks })
-    }
-
-    /// Returns the address for clients.
-    pub fn client_addr(&self) -> SocketAddr {
-        self.client_addr
     }
 
     /// Runs the node until `stop` completes or the node fails. After `stop`, syncs the journal.

@@ -39,15 +39,6 @@ impl From<BTreeMap<String, String>> for Options {
 }
 
 impl Options {
-    /// Parses strings of the form `K=V`, for tests. Panics if one has another form.
-    pub fn parse<S: AsRef<str>>(pairs: impl IntoIterator<Item = S>) -> Options {
-        let split = |pair: S| {
-            let (name, value) = pair.as_ref().split_once('=').expect("an option is K=V");
-            (name.to_owned(), value.to_owned())
-        };
-        Options { given: pairs.into_iter().map(split).collect() }
-    }
-
     /// Returns an error if an option is not defined in `specs`.
     pub fn expect_only(&self, specs: &[OptionSpec]) -> Result<(), OptionError> {
         match self.given.keys().find(|name| specs.iter().all(|spec| spec.name != **name)) {

@@ -67,12 +67,6 @@ impl Builder {
         OpIndex(self.history.rows.len() as u32)
     }
 
-    /// Returns the invocation of the operation that process `number` has in progress.
-    pub fn open_event(&self, number: u64) -> Option<EventView<'_>> {
-        let State::Busy(position) = self.states.get(&number)? else { return None };
-        Some(self.history.op(*position as usize).invoke)
-    }
-
     /// Returns the history so far, which is always well-formed.
     pub fn history(&self) -> &History {
         &self.history

@@ -191,7 +191,7 @@ pub fn weak_level(
     options: &serial::Options<'_>,
 ) -> Conclusion {
     let stopped = || options.must_stop();
-    let found = weak::check_until(registers, level, &stopped);
+    let found = weak::check(registers, level, &stopped);
     if found.valid() != Valid::Unknown || stopped() {
         return found;
     } else if serial::strict_order(registers, Goal::SessionSnapshotIsolation, options).is_some() {
@@ -202,7 +202,7 @@ pub fn weak_level(
     let criterion = Criterion {
         kind: level.anomaly(),
         is_violated: &|part| Ok(weak::is_violated(part, level, &Stop::when(&stopped))),
-        explain: &|part| weak::check_until(part, level, &stopped).anomalies.pop(),
+        explain: &|part| weak::check(part, level, &stopped).anomalies.pop(),
     };
     sources::search(registers, &criterion, options)
 }

@@ -265,7 +265,7 @@ fn without_choices(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>)
         anomalies.extend(lost_update(registers));
     }
     if anomalies.is_empty() && goal.sessions() {
-        anomalies = weak::check_until(registers, Level::Causal, &|| options.must_stop()).anomalies;
+        anomalies = weak::check(registers, Level::Causal, &|| options.must_stop()).anomalies;
     }
     if anomalies.is_empty() && is_ambiguous(registers) {
         let certain = registers.without_ambiguous_reads();

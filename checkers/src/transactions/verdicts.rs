@@ -201,7 +201,7 @@ impl ModelVerdicts {
                 self.of(*it) == Valid::Unknown && broken.iter().any(|weaker| it.implies(*weaker))
             };
             let check = |table: &Table| {
-                weak::check_until(&ReadsFrom::new(table), level, &|| stop.now()).anomalies
+                weak::check(&ReadsFrom::new(table), level, &|| stop.now()).anomalies
             };
             // The check with few sessions is much faster, and finds at least as much.
             if against.is_empty() && requested.iter().any(is_open) && !check(table).is_empty() {

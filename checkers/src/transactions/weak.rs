@@ -110,12 +110,8 @@ impl Conclusion {
 
 /// Checks whether a history satisfies a level. If values were written more than once, the level
 /// remains undecided, unless the other reads already violate it.
-pub fn check(registers: &ReadsFrom<'_>, level: Level) -> Conclusion {
-    check_until(registers, level, &|| false)
-}
-
-/// Like [`check`], but gives up if `stop` returns true. Small histories do not poll it.
-pub(super) fn check_until(
+/// Gives up if `stop` returns true. Small histories do not poll it.
+pub fn check(
     registers: &ReadsFrom<'_>,
     level: Level,
     stop: &(dyn Fn() -> bool + Sync),

@@ -6,7 +6,7 @@ use crate::isolation_support::oracle;
 use crate::isolation_support::random::{Shape, history, show, table};
 use quorate_checkers::history::History;
 use quorate_checkers::transactions::registers::ReadsFrom;
-use quorate_checkers::transactions::weak::{Level, check};
+use quorate_checkers::transactions::weak::{self, Level};
 use quorate_checkers::transactions::{Table, isolation, serial};
 use quorate_checkers::verdict::Valid;
 use rand::SeedableRng;
@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 
 fn holds(history: &History, level: Level) -> Valid {
     let table = Table::from_history(history).unwrap_or_else(|error| panic!("{error}"));
-    check(&ReadsFrom::new(&table), level).valid()
+    weak::check(&ReadsFrom::new(&table), level, &|| false).valid()
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn checkers_agree_with_the_definitions_on_small_histories() {
         let table = table(&txns);
         let registers = ReadsFrom::new(&table);
         for level in Level::ALL {
-            let found = check(&registers, level);
+            let found = weak::check(&registers, level, &|| false);
             let expected = oracle::weak(&txns, level);
             let valid = if expected { Valid::True } else { Valid::False };
             assert_eq!(found.valid(), valid, "{} {found:?}{}", level.model(), show(&txns));

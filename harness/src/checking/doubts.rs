@@ -135,7 +135,7 @@ pub(super) fn doubt(
     let mut found = kinds.clone();
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
-    let has_objects = !objects.is_empty() || checks_by_key(history, claims);
+    let has_objects = is_counter || checks_by_key(history, claims);
     if has_objects && let Some(why) = excuse_changes(history, verdict) {
         return Some(why);
     }
@@ -185,7 +185,7 @@ pub(super) fn checks_by_key(history: &History, claims: &Claims) -> bool {
     let needs_lists = [&CAUSAL_REVERSE, &MONOTONIC, &SET, &TOTAL_QUEUE]
         .iter()
         .any(|it| claims.guarantees.contains(it));
-    !claims.registers.is_empty()
+    !(claims.objects.is_empty() && claims.registers.is_empty())
         || [&CONVERGENCE, &SESSION].iter().any(|it| claims.guarantees.contains(it))
         || !claims.isolation.is_empty() && !is_transactional(history)
         || needs_lists && history.ops().any(|op| names_keys(&op))

@@ -134,7 +134,8 @@ impl<'a> Interpreter<'a> {
     fn main_phase(&mut self) -> Result<()> {
         let plan = &self.run.plan;
         let (schedule, length) = (plan.schedule.clone(), plan.time_limit);
-        let is_generated = plan.script.is_none() && !plan.has_no_load();
+        // At rate 0, Maelstrom lets the user watch the nodes on their own.
+        let is_generated = plan.script.is_none() && !(plan.is_maelstrom() && plan.rate <= 0.0);
         // The load ends at a fixed time, or the main loop ends it when the schedule is over.
         let extends = self.run.completes_schedule && !plan.is_simulated();
         let (length, limit) =

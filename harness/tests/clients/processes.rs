@@ -478,6 +478,13 @@ fn passwords_that_nodes_and_clients_print_are_masked() {
 }
 
 #[test]
+fn a_run_is_not_repeated_without_the_password_of_its_option() {
+    let lines = "start = 'exec sleep 999'\noptions = { token = 'none' }";
+    let (_, code, stderr) = run_with("exit", lines, "-t 1s --target-opt 'token=$QUORATE_PASSWORD'");
+    assert!(code == Some(254) && stderr.contains("the option token is missing"), "{stderr}");
+}
+
+#[test]
 fn a_password_in_a_query_ends_only_at_the_next_parameter() {
     for password in ["a,b", "a;b", "a'b"] {
         let shown = secret::hide(&format!("http://h/?token={password}&x=1"));

@@ -96,7 +96,7 @@ impl Cell {
     /// Checks whether the cell has tombstones older than `before` that can be purged.
     pub fn has_tombstones(&self, before: u64) -> bool {
         match self {
-            Cell::Lww(lww) => lww.is_tombstone() && lww.stamp.time < before,
+            Cell::Lww(lww) => lww.value.is_none() && lww.stamp.time < before,
             Cell::OrSet(set) => set.has_removed(before),
             // Coordinators send their earlier writes again. Only the version vector shows that
             // those were deleted, so it has to stay.

@@ -33,8 +33,4 @@ impl Lww {
             *self = other.clone();
         }
     }
-
-    pub(super) fn is_tombstone(&self) -> bool {
-        self.value.is_none()
-    }
 }

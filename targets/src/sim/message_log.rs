@@ -83,7 +83,7 @@ pub struct RoleChange {
 /// The recorded messages of a run.
 #[derive(Clone, Debug)]
 pub struct MessageLog {
-    limit: usize,
+    pub(super) limit: usize,
     messages: VecDeque<MessageRecord>,
     /// The changes of role or term that the caller has not taken yet, in order.
     pub(super) role_changes: Vec<RoleChange>,
@@ -94,11 +94,6 @@ impl MessageLog {
     #[must_use]
     pub(super) fn new(limit: usize) -> MessageLog {
         MessageLog { limit, messages: VecDeque::new(), role_changes: Vec::new() }
-    }
-
-    /// Checks whether recording is enabled.
-    pub(super) fn is_enabled(&self) -> bool {
-        self.limit > 0
     }
 
     /// Records a change of a node's role or term.

@@ -22,7 +22,7 @@ impl Simulation {
     pub(super) fn step(&mut self, node: usize, input: AnyInput) -> Result<(), Stop> {
         self.counts.events += 1;
         let mut effects = std::mem::take(&mut self.effects);
-        let records_roles = self.trace.keeps_payloads() || self.message_log.is_enabled();
+        let records_roles = self.trace.keeps_payloads() || self.message_log.limit > 0;
         let before = if records_roles { self.nodes.status(node) } else { None };
         let checked = self.nodes.step(node, self.now, &mut self.hosts, input, &mut effects);
         if let Some(before) = before

@@ -25,7 +25,7 @@ struct Running {
 impl Running {
     fn start(options: &HostOptions, sockets: Sockets) -> Self {
         let host = Host::start::<Toy>(options, sockets).unwrap();
-        let client = host.client_addr();
+        let client = host.client_addr;
         let (stop, stopped) = oneshot::channel();
         let task = tokio::spawn(host.run_until(async { drop(stopped.await) }));
         Running { client, stop, task }
@@ -86,7 +86,7 @@ async fn three_nodes_exchange_messages() {
         let sockets = Sockets::bind(&options).await.unwrap();
         prepared.push((options, sockets));
     }
-    let addrs: Vec<_> = prepared.iter().map(|(o, s)| (o.id, s.peer_addr())).collect();
+    let addrs: Vec<_> = prepared.iter().map(|(o, s)| (o.id, s.peer_addr)).collect();
     let mut nodes = Vec::new();
     for (mut options, sockets) in prepared {
         options.peers = addrs.iter().copied().filter(|(id, _)| *id != options.id).collect();

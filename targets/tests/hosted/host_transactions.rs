@@ -45,7 +45,7 @@ async fn clients_use_the_same_call_at_every_isolation_level() {
         let sockets = Sockets::bind(&options).await.unwrap();
         let host = Host::start::<RaftKv>(&options, sockets).unwrap();
         let book = AddressBook::default();
-        book.set(NodeId(1), Some(host.client_addr()));
+        book.set(NodeId(1), Some(host.client_addr));
         let (stop, stopped) = oneshot::channel::<()>();
         let node = tokio::spawn(host.run_until(async { drop(stopped.await) }));
 

@@ -95,7 +95,10 @@ mod tests {
     use quorate_targets::seed::Seed;
 
     fn keys(options: &[&str]) -> Keys {
-        Keys::from_options(&Options::parse(options)).unwrap()
+        let pairs = options.iter().filter_map(|it| it.split_once('='));
+        let given: std::collections::BTreeMap<_, _> =
+            pairs.map(|(k, v)| (k.into(), v.into())).collect();
+        Keys::from_options(&given.into()).unwrap()
     }
 
     fn counts(keys: &Keys) -> Vec<u32> {

@@ -17,7 +17,6 @@ use quorate_targets::sim::{
     Cluster, ClusterEvent, Delay, Detail, DiskBehaviour, Fault, Gate, Setup, Survival, World,
 };
 use quorate_workloads::generator::{Context, Generator, Invocation, Next};
-use quorate_workloads::options::Options;
 use quorate_workloads::registry;
 use quorate_workloads::workload::{Check, Workload};
 use rand::RngExt;
@@ -60,7 +59,7 @@ impl Driver {
         // Here only clients detect violations; the soak test checks the protocol's invariants.
         let world: World<Eventual> = World::new(seed, setup).unwrap();
         let cluster = Cluster::new(world, Policy::default());
-        let options = Options::parse(run.options);
+        let options = crate::options_of(run.options);
         let nodes: Vec<_> = cluster.members().collect();
         let entry = registry::find(run.workload).unwrap();
         let workload = entry.create(&options, seed, &nodes).unwrap();

@@ -8,12 +8,11 @@ use quorate_targets::seed::Seed;
 use quorate_workloads::finale::FinalPhase;
 use quorate_workloads::generator::Invocation;
 use quorate_workloads::generator::source::from_fn;
-use quorate_workloads::options::Options;
 use quorate_workloads::registry;
 use quorate_workloads::workload::{Completion, Workload};
 
 fn construct(name: &str, options: &[String], nodes: &[NodeId]) -> Box<dyn Workload> {
-    let options = Options::parse(options);
+    let options = crate::options_of(options);
     registry::find(name).unwrap().create(&options, Seed(1), nodes).unwrap()
 }
 

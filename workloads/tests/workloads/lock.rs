@@ -5,12 +5,11 @@ use crate::simulate::{FixedOutcomes, Setup, imperfect, simulate};
 use quorate_checkers::history::{Event, EventType};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
-use quorate_workloads::options::Options;
 use quorate_workloads::registry;
 
 #[test]
 fn each_acquired_lock_is_used_and_released() {
-    let options = Options::parse(["writes=2"]);
+    let options = crate::options_of(["writes=2"]);
     let entry = registry::find("lock").unwrap();
     let mut workload = entry.create(&options, Seed(1), &[NodeId(1)]).unwrap();
     let setup = Setup { operations_max: 300, ..Setup::clients(3) };
@@ -32,7 +31,8 @@ fn each_acquired_lock_is_used_and_released() {
 #[test]
 fn a_holder_releases_its_lock_although_most_operations_fail() {
     let entry = registry::find("lock").unwrap();
-    let mut workload = entry.create(&Options::parse(["writes=2"]), Seed(1), &[NodeId(1)]).unwrap();
+    let mut workload =
+        entry.create(&crate::options_of(["writes=2"]), Seed(1), &[NodeId(1)]).unwrap();
     let setup = Setup { operations_max: 600, ..Setup::clients(3) };
     let events = simulate(&mut *workload.main(), &setup, &mut imperfect(&setup));
     let mut got = events.iter().filter(|e| e.kind == EventType::Ok && e.f.as_str() == "acquire");
@@ -47,7 +47,7 @@ fn a_holder_releases_its_lock_although_most_operations_fail() {
 
 #[test]
 fn a_holder_waits_for_the_end_of_an_outage() {
-    let options = Options::parse(["writes=5"]);
+    let options = crate::options_of(["writes=5"]);
     let entry = registry::find("lock").unwrap();
     let mut workload = entry.create(&options, Seed(1), &[NodeId(1)]).unwrap();
     let setup = Setup { operations_max: 60, ..Setup::clients(2) };

@@ -9,7 +9,6 @@ use quorate_targets::api::{self, Outcome, kv::Session};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_workloads::generator::Invocation;
-use quorate_workloads::options::Options;
 use quorate_workloads::orders::{decode, encode};
 use quorate_workloads::registry;
 use quorate_workloads::workload::Workload;
@@ -18,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 fn orders(options: &[&str]) -> Box<dyn Workload> {
     let entry = registry::find("orders").expect("it is there");
     let nodes: Vec<NodeId> = (1..=5).map(NodeId).collect();
-    let options = Options::parse(options);
+    let options = crate::options_of(options);
     entry.create(&options, Seed(7), &nodes).expect("good options")
 }
 

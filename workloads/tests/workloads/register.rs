@@ -11,7 +11,6 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_workloads::finale::RECOVERY;
 use quorate_workloads::generator::{Combine, Invocation};
-use quorate_workloads::options::Options;
 use quorate_workloads::registry;
 use quorate_workloads::workload::{Completion, Workload};
 use rand::RngExt;
@@ -96,7 +95,7 @@ fn nodes() -> Vec<NodeId> {
 
 fn register(seed: Seed, options: &[&str]) -> Box<dyn Workload> {
     let entry = registry::find("register").expect("it is there");
-    let options = Options::parse(options);
+    let options = crate::options_of(options);
     entry.create(&options, seed, &nodes()).expect("good options")
 }
 

@@ -9,14 +9,13 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_workloads::generator::Invocation;
 use quorate_workloads::kv;
-use quorate_workloads::options::Options;
 use quorate_workloads::registry::{self, WORKLOADS};
 use quorate_workloads::workload::Workload;
 use serde_json::json;
 
 fn construct(options: &[&str]) -> Result<Box<dyn Workload>, String> {
     let entry = registry::find("register").map_err(|error| error.to_string())?;
-    let options = Options::parse(options);
+    let options = crate::options_of(options);
     entry.create(&options, Seed(1), &[NodeId(1)]).map_err(|error| error.to_string())
 }
 
@@ -51,7 +50,7 @@ fn each_workload_is_found_by_name_and_accepts_its_defaults() {
     for entry in WORKLOADS {
         assert_eq!(registry::find(entry.name).map(|found| found.name), Ok(entry.name));
         let spelt_out = entry.options.iter().map(|spec| format!("{}={}", spec.name, spec.default));
-        let options = Options::parse(spelt_out);
+        let options = crate::options_of(spelt_out);
         assert!(entry.create(&options, Seed(1), &[NodeId(1)]).is_ok(), "{}", entry.name);
         assert!(!entry.checks.is_empty(), "{} checks nothing", entry.name);
     }

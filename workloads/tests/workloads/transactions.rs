@@ -17,7 +17,6 @@ use quorate_targets::raft::{Command, Index, Machine, Transact, Work};
 use quorate_targets::replica::StateMachine;
 use quorate_targets::seed::Seed;
 use quorate_workloads::generator::{Combine, Invocation};
-use quorate_workloads::options::Options;
 use quorate_workloads::registry::{self, WORKLOADS};
 use quorate_workloads::workload::{Check, Completion, Workload};
 use rand::RngExt;
@@ -80,7 +79,7 @@ impl System for Store<'_> {
 }
 
 fn construct(name: &str, options: &[&str], seed: Seed) -> Box<dyn Workload> {
-    let options = Options::parse(options);
+    let options = crate::options_of(options);
     let nodes = [NodeId(1), NodeId(2), NodeId(3)];
     registry::find(name).unwrap().create(&options, seed, &nodes).unwrap()
 }
@@ -266,7 +265,7 @@ fn invalid_options_are_explained() {
         ("bank", &["negative-balances=maybe"], "must be yes or no"),
         ("g2", &["keys=3"], "unknown option `keys`"),
     ] {
-        let parsed = Options::parse(options);
+        let parsed = crate::options_of(options);
         let made = registry::find(name).unwrap().create(&parsed, Seed(1), &[NodeId(1)]);
         let error = made.err().map(|error| error.to_string()).unwrap_or_default();
         assert!(error.contains(expected), "{name} {options:?}: {error}");

@@ -100,7 +100,6 @@ fn completion_must_match_its_invocation() {
     let mut builder = Builder::default();
     let on = |key: i64, event: Event| Event { key: Some(Value::Int(key)), ..event };
     builder.push(on(1, event(0, C(0), Invoke))).unwrap();
-    assert_eq!(builder.open_event(0).map(|event| event.index), Some(OpIndex(0)));
     let error = builder.push(on(2, event(1, C(0), Done))).unwrap_err();
     assert_eq!(error.field(), "key");
     let renamed = Event { f: "write".into(), ..event(1, C(0), Done) };
@@ -112,7 +111,6 @@ fn completion_must_match_its_invocation() {
     // A completion may omit its key.
     builder.push(event(1, C(0), Info)).unwrap();
     assert_eq!(builder.history().operations()[0].complete(), Some(OpIndex(1)));
-    assert_eq!(builder.open_event(0), None);
 }
 
 #[test]

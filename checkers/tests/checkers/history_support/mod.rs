@@ -40,12 +40,18 @@ pub(crate) fn histories(
     vec(step, 0..length).prop_map(|steps| build(&steps))
 }
 
+/// Returns the invocation of the operation that a client has in progress.
+pub(crate) fn open_event(builder: &Builder, client: u64) -> Option<Event> {
+    let last = builder.history().ops().filter(|op| op.process() == Process::Client(client)).last();
+    last.filter(|op| op.complete.is_none()).map(|op| op.invoke.into())
+}
+
 fn build(steps: &[Step]) -> History {
     let mut builder = Builder::default();
     let mut time = 0;
     for step in steps {
         time += step.pause;
-        let open = builder.open_event(step.process).map(Event::from);
+        let open = open_event(&builder, step.process);
         let process = match step.process {
             0 => Process::Nemesis,
             number => Process::Client(number),

@@ -64,30 +64,31 @@ pub(crate) fn history(rng: &mut impl Rng) -> History {
     for _ in 0..rng.random_range(1..16) {
         time += rng.random_range(0..3);
         let number = rng.random_range(0..4);
-        let (process, kind, f, key, value) = match builder.open_event(number).map(Event::from) {
-            _ if rng.random_bool(0.1) => {
-                (Process::Nemesis, EventType::Info, "start".into(), None, any(rng, true))
-            }
-            None => {
-                let (f, input_kind, _) = operations[rng.random_range(0..operations.len())];
-                let value = draw(rng, input_kind, &Value::Null, pairs);
-                let key = key(rng.random_range(0..2));
-                (Process::Client(number), EventType::Invoke, Name::from(f), key, value)
-            }
-            Some(open) => {
-                let (f, input) = (open.f.clone(), open.value.clone());
-                let output_kind = operations.iter().find(|(name, ..)| *name == &*f).unwrap().2;
-                let kind = [EventType::Ok, EventType::Ok, EventType::Fail, EventType::Info]
-                    [rng.random_range(0..4)];
-                let value = if kind == EventType::Ok {
-                    draw(rng, output_kind, &input, pairs)
-                } else {
-                    input
-                };
-                let key = open.key.clone().filter(|_| rng.random_bool(0.7));
-                (Process::Client(number), kind, f, key, value)
-            }
-        };
+        let (process, kind, f, key, value) =
+            match crate::history_support::open_event(&builder, number) {
+                _ if rng.random_bool(0.1) => {
+                    (Process::Nemesis, EventType::Info, "start".into(), None, any(rng, true))
+                }
+                None => {
+                    let (f, input_kind, _) = operations[rng.random_range(0..operations.len())];
+                    let value = draw(rng, input_kind, &Value::Null, pairs);
+                    let key = key(rng.random_range(0..2));
+                    (Process::Client(number), EventType::Invoke, Name::from(f), key, value)
+                }
+                Some(open) => {
+                    let (f, input) = (open.f.clone(), open.value.clone());
+                    let output_kind = operations.iter().find(|(name, ..)| *name == &*f).unwrap().2;
+                    let kind = [EventType::Ok, EventType::Ok, EventType::Fail, EventType::Info]
+                        [rng.random_range(0..4)];
+                    let value = if kind == EventType::Ok {
+                        draw(rng, output_kind, &input, pairs)
+                    } else {
+                        input
+                    };
+                    let key = open.key.clone().filter(|_| rng.random_bool(0.7));
+                    (Process::Client(number), kind, f, key, value)
+                }
+            };
         let ends = !matches!(kind, EventType::Invoke | EventType::Ok);
         let event = Event {
             index: builder.next_index(),
