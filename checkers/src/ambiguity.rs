@@ -308,11 +308,15 @@ pub fn change_of_other_keys(history: &History) -> impl Fn(&Anomaly) -> Option<St
 
 /// Describes a change of other keys that no checker has compared with the later reads of those.
 pub fn unchecked_change(history: &History) -> Option<String> {
-    history.ops().find(|op| op.key().is_none_or(|it| it.as_list().is_some()))?;
-    let reads = history.ops().filter(|op| op.key().is_some() && asks(op.verb()));
-    let reads: Vec<_> = reads.filter_map(|op| op.output().and(op.end())).collect();
-    let change = (!reads.is_empty()).then(|| find_foreign_change(history)(&reads, false))?;
-    change.filter(|op| !asks(op.verb())).map(concerns_others)
+    history.ops().find(|op| op.key().is_some())?;
+    history.ops().find(|op| op.key().is_none() || names_keys(op))?;
+    let find = find_foreign_change(history);
+    history.by_key().groups().filter(|group| group.key.is_some()).find_map(|group| {
+        let reads = group.ops().filter(|op| asks(op.verb()) || op.verb() == "cas");
+        let reads: Vec<_> = reads.filter_map(|op| op.output().and(op.end())).collect();
+        let change = (!reads.is_empty()).then(|| find(&reads, false))?;
+        change.filter(|op| !asks(op.verb()) || names_keys(op)).map(concerns_others)
+    })
 }
 
 fn concerns_others(op: OpView<'_>) -> String {

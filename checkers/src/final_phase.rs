@@ -437,8 +437,8 @@ pub(crate) fn replica<'a>(op: &OpView<'a>) -> Replica<'a> {
 }
 
 /// Returns the replicas that must have caught up: those of the operations `f` that began `after` an
-/// event, from the first with the field `final?` on, or else from [`FINAL_PHASE`]. Each has the
-/// invocation of its last one. A process counts only if it read after the key had `settled`.
+/// event, from the first with the field `final?` on. Each has the invocation of its last one. A
+/// process counts as a replica only if it read after the key had `settled`.
 pub(crate) fn final_replicas<'a>(
     group: &KeyGroup<'a>,
     f: &str,
@@ -450,10 +450,7 @@ pub(crate) fn final_replicas<'a>(
     // An answer is replaced only by that of another replica. And only an answer may name the node.
     let outdated = LazyCell::new(|| replaced(group, answers().filter(is_final)));
     let is_late = |op: &OpView<'_>| is_final(op) && Some(op.invoke.index) > settled;
-    // A run records itself what its final phase did not find out.
-    let mark = nemesis_events(group.history(), FINAL_PHASE).filter(|_| !group.history().is_run());
-    let first = reads().find(is_final).map(|op| op.invoke).into_iter().chain(mark).next();
-    let finals = || reads().filter(|op| first.is_some_and(|it| it.index <= op.invoke.index));
+    let finals = || reads().skip_while(|op| !is_final(op));
     let counted =
         || finals().filter(|op| op.output().is_some() && (is_late(op) || !node(op).is_empty()));
     let answered = LazyCell::new(|| counted().map(|op| op.process()).collect::<BTreeSet<_>>());

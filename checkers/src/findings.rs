@@ -73,9 +73,8 @@ impl Findings {
     ) {
         let change =
             |f: &str, keyed| ops.clone().find(|op| op.verb() == f && op.key().is_some() == keyed);
-        let any = |keyed| {
-            ops.clone().find(|op| op.key().is_some() == keyed && op.outcome != EventType::Fail)
-        };
+        let counts = |op: &OpView<'_>| op.outcome != EventType::Fail || op.verb() == "redrive";
+        let any = |keyed| ops.clone().find(|op| op.key().is_some() == keyed && counts(op));
         let lacking = changes.iter().find_map(|f| match [change(f, true), change(f, false)] {
             [Some(_), None] => any(false),
             [None, Some(op)] => any(true).and(Some(op)),

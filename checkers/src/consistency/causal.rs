@@ -144,7 +144,7 @@ pub(super) fn convergent(
 ) -> CheckResult {
     let graph = Graph::new(registers, &pairs(registers, order, options)?);
     let Err(cycle) = graph.order() else { return Ok(None) };
-    let cycle = graph.shorten(cycle);
+    let cycle = graph.shorten(cycle, &|| false);
     let mut steps = jumps(registers, &cycle, cycle[0]);
     let mut causes = ends(steps.iter().copied());
     let base = Graph::new(registers, &[]);
@@ -183,7 +183,7 @@ pub(super) fn circular(
             }
         }
     }
-    let cycle = graph.shorten(cycle);
+    let cycle = graph.shorten(cycle, &|| false);
     let causes = ends(jumps(registers, &cycle, cycle[0]));
     UnexplainedViolation { violations: broken.len() as u64, causes, session: None }
 }

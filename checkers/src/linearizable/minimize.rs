@@ -70,14 +70,11 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     let named = smaller.named(&report);
     let culprit = first.and_then(|anomaly| anomaly.ops.first().copied());
     if let Some(op) = culprit.and_then(|index| history.op_at(index)) {
-        let key = op.key();
-        let part = smaller.best.part(|other| other.key() == key, |_| false);
-        smaller.attempt(part);
+        smaller.attempt(smaller.best.part(|other| other.key() == op.key(), |_| false));
     }
     // Its parts would otherwise be excerpts, in which an initial 0 is in doubt.
     if kind == ModelKind::MultiRegister && !history.is_excerpt() {
-        let initial = initial_value(history, smaller.best.ops());
-        smaller.best.set_initial(initial);
+        smaller.best.set_initial(initial_value(history, smaller.best.ops()));
     }
     // In a prefix, an earlier read from the future would look like this one.
     let is_unwritten = matches!(smaller.anomaly.as_deref(), Some("thin-air-read" | "aborted-read"));
@@ -115,8 +112,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
         smaller.merge_processes();
     }
     if kind == ModelKind::MultiRegister {
-        let initial = initial_value(history, smaller.best.ops());
-        smaller.best.set_initial(initial);
+        smaller.best.set_initial(initial_value(history, smaller.best.ops()));
     }
     Some(smaller.best)
 }

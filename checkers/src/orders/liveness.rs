@@ -35,7 +35,7 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
 pub(super) fn undated(facts: &OrderHistory<'_>) -> Option<String> {
     let is_timed = facts.book?.invoke.is_timed()
         && facts.book?.output()?.get("now").is_some_and(Value::is_number);
-    let is_dated = |order: &Order<'_>| is_timed && order.moves.iter().any(|it| it.at != 0);
+    let is_dated = |order: &Order<'_>| is_timed && order.moves.iter().any(|it| it.at > 0);
     let (id, _) = facts.orders.iter().find(|(_, it)| it.end() == "open" && !is_dated(it))?;
     Some(format!("order {id} is open, and no time shows whether it was placed after the drain"))
 }
@@ -46,5 +46,5 @@ fn is_older(order: &Order<'_>, drain: &OpView<'_>, book: &OpView<'_>) -> bool {
     let took = book.complete.map_or(0, |end| end.time().0.saturating_sub(book.invoke.time().0));
     let latest = i128::from(drain.invoke.time().0) - i128::from(took) - i128::from(CLOCK_TOLERANCE);
     order.seen.iter().any(|seen| seen.stage.is_some() && seen.end < drain.invoke.index)
-        || order.moves.iter().any(|it| it.at != 0 && i128::from(it.at) < latest)
+        || order.moves.iter().any(|it| it.at > 0 && i128::from(it.at) < latest)
 }

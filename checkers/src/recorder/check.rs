@@ -1,6 +1,6 @@
 //! Selects the checker for a record.
 
-use crate::ambiguity::{CLEARS, change_of_other_keys, other_results, unclear};
+use crate::ambiguity::{CLEARS, change_of_other_keys, other_results, unchecked_change, unclear};
 use crate::history::{EventType, History};
 use crate::linearizable::{self, ModelKind, Options, guess};
 use crate::models::{Family, Model};
@@ -47,9 +47,11 @@ impl ExpectedModel {
     }
 }
 
-/// Returns why the violations in a report prove nothing.
+/// Returns why the verdict of a report proves nothing.
 fn doubt(history: &History, report: &CheckerReport, expected: &ExpectedModel) -> Option<String> {
-    (report.valid == Valid::False).then_some(())?;
+    if report.valid != Valid::False {
+        return unchecked_change(history).filter(|_| report.valid == Valid::True);
+    }
     let may_hold = |it: &History| check_literally(it, expected).valid != Valid::False;
     if let ExpectedModel::Isolation(model) = expected {
         let reading = history.without_open_clears().filter(|_| !model.implies(Model::Serializable));

@@ -120,7 +120,7 @@ pub fn check(
     let mut anomalies: Vec<_> = registers.flaws(level == Level::ReadCommitted).cloned().collect();
     if anomalies.is_empty() {
         anomalies.extend(find_cycle(registers, level, &stop, |graph, cycle, order| {
-            let cycle = graph.shorten_until(cycle, &|| stop.now());
+            let cycle = graph.shorten(cycle, &|| stop.now());
             witness::explain(registers, level, &cycle, order, &stop)
         }));
     }

@@ -91,7 +91,7 @@ fn a_key_is_not_complete_without_the_writes_of_several_keys() {
         let part = quorate(folder.path(), &["show", "all.jsonl", "--key", "b", "--format", "json"]);
         assert_eq!(part.stdout.split(|it| *it == b'\n').count() - 1, if code == 2 { 6 } else { 4 });
         fs::write(folder.path().join("part.jsonl"), part.stdout).unwrap();
-        expect(&quorate(folder.path(), &["check", "part.jsonl"]), code);
+        expect(&quorate(folder.path(), &["check", "part.jsonl", "-m", "register"]), code);
     }
 }
 
@@ -104,7 +104,17 @@ fn a_key_includes_the_earliest_operation_that_may_have_changed_it() {
     fs::write(folder.path().join("all.jsonl"), lines(&ops)).unwrap();
     let part = quorate(folder.path(), &["show", "all.jsonl", "--key", "b", "--format", "json"]);
     fs::write(folder.path().join("part.jsonl"), part.stdout).unwrap();
-    expect(&quorate(folder.path(), &["check", "part.jsonl"]), 2);
+    expect(&quorate(folder.path(), &["check", "part.jsonl", "-m", "register"]), 2);
+}
+
+#[test]
+fn a_comparison_does_not_ignore_a_write_of_several_keys() {
+    let folder = tempfile::tempdir().unwrap();
+    let mset = ("write", r#"["a","b"]"#, "[3,4]");
+    let ops = [("write", r#""b""#, "2"), mset, ("read", r#""b""#, "2")];
+    fs::write(folder.path().join("all.jsonl"), lines(&ops)).unwrap();
+    let compared = quorate(folder.path(), &["compare", "all.jsonl", "--format", "json"]);
+    assert!(String::from_utf8_lossy(&compared.stdout).contains("may concern other keys"));
 }
 
 #[test]

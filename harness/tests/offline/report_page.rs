@@ -179,7 +179,9 @@ const CLOCKS: &str = r#"
 #[test]
 fn clock_offsets_are_plotted() {
     let history = jsonl::read(CLOCKS.as_bytes(), "clocks").unwrap();
-    let page = page(&history, &verdict(&history));
+    let mut plan = crate::report_support::plan();
+    plan.conditions = Some(quorate_targets::sim::Conditions::default());
+    let page = crate::report_support::page_of(&plan, &history, &verdict(&history));
     for words in [
         "n1: 5 s behind, 2.001 s to 4.001 s",
         "n2: correct, drifts by +50 % to 2 s ahead, 5.001 s to 9.001 s",

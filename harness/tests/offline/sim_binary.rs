@@ -252,8 +252,9 @@ fn a_folder_in_the_place_of_the_latest_run_is_an_error_of_the_user() {
 #[test]
 fn a_hunt_that_cannot_save_its_failure_prints_a_command_that_repeats_it() {
     let bench = tempfile::tempdir().unwrap();
-    fs::write(bench.path().join("file"), "").unwrap();
-    let hunt = "hunt raft-kv --bug follower-read --first --no-shrink --results file/x";
+    fs::create_dir(bench.path().join("blocked")).unwrap();
+    fs::write(bench.path().join("blocked/raft-kv-register"), "").unwrap();
+    let hunt = "hunt raft-kv -w register --bug follower-read --first --no-shrink --results blocked";
     let text = expect(&quorate(bench.path(), &hunt.split(' ').collect::<Vec<_>>()), 1);
     let sim = text.lines().find_map(|line| line.trim().strip_prefix("quorate ")).unwrap();
     expect(&quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>()), 1);

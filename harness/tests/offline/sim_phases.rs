@@ -232,7 +232,8 @@ fn verdict_of(
     let lines = events.map(|(time, (kind, step))| {
         format!(r#"{{"time":{time},"process":0,"type":"{kind}","f":"txn","value":[{step}]}}"#)
     });
-    let text = lines.collect::<Vec<_>>().join("\n") + "\n";
+    let begin = r#"{"time":0,"process":"nemesis","type":"info","f":"main-phase","value":null}"#;
+    let text = format!("{begin}\n{}\n", lines.collect::<Vec<_>>().join("\n"));
     let history = jsonl::read(text.as_bytes(), "run").unwrap();
     let request = Request::choose(&history, Some(&plan), None, rules).unwrap();
     checking::check(&history, &request)
@@ -300,7 +301,7 @@ fn the_rules_of_a_promise_do_not_refute_weaker_models() {
 }
 
 #[test]
-fn spanner_does_not_promise_real_time_if_it_is_told_not_to() {
+fn spanner_does_not_promise_real_time_with_isolation_serializable() {
     let folder = tempfile::tempdir().unwrap();
     let sim = "sim shards -w append -t 3s -r 30 --seed 1 --nemesis none -q \
                --target-opt commit=spanner --target-opt skew-percent=300";

@@ -24,7 +24,7 @@ pub(crate) struct ReadView<'a> {
 /// A transaction's buffered writes and the keys that it has read.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Draft {
-    writes: Vec<Write>,
+    pub(super) writes: Vec<Write>,
     /// Keys for which it has read a value written by others.
     pub(super) read: BTreeSet<String>,
     /// Key prefixes that it has scanned.
@@ -84,11 +84,6 @@ impl Draft {
     /// Checks whether it has set `key`, so that the value no longer depends on other writes.
     pub(super) fn has_set(&self, key: &str) -> bool {
         self.writes.iter().any(|write| matches!(write, Write::Set(set, _) if set == key))
-    }
-
-    /// Removes and returns the buffered writes.
-    pub(super) fn take_writes(&mut self) -> Vec<Write> {
-        std::mem::take(&mut self.writes)
     }
 
     /// Returns the value of a key as the transaction sees it.

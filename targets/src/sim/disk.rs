@@ -98,7 +98,7 @@ pub(super) struct Disk<R> {
     written: u64,
     synced: u64,
     /// The last write that the running sync covers.
-    syncing: Option<u64>,
+    pub(super) syncing: Option<u64>,
     /// Whether the running sync is due and hangs only because the disk is stuck.
     overdue: bool,
     /// The number of records once all writes are synced.
@@ -149,10 +149,6 @@ impl<R: Clone> Disk<R> {
     /// Checks whether the first `writes` writes are durable.
     pub(super) fn is_synced(&self, writes: u64) -> bool {
         self.synced >= writes
-    }
-
-    pub(super) fn is_syncing(&self) -> bool {
-        self.syncing.is_some()
     }
 
     /// Begins a sync of all writes so far; returns its duration.

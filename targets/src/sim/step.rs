@@ -88,7 +88,7 @@ impl Simulation {
     /// Begins a sync, unless one is running.
     fn begin_sync(&mut self, node: usize) {
         let disk = &mut self.hosts[node].disk;
-        if !disk.is_syncing() {
+        if disk.syncing.is_none() {
             let (duration, written) = (disk.begin_sync(), disk.written());
             self.record(EventKind::Sync, node, written, None);
             self.schedule(node, duration, ProcessEvent::Synced);

@@ -19,7 +19,7 @@ use super::{complete, micro_op, read, request};
 use crate::finale::FinalPhase;
 use crate::generator::opening::opening;
 use crate::generator::source::from_fn;
-use crate::generator::{Combine, Generator, Invocation};
+use crate::generator::{Combine, Context, Generator, Invocation, Next};
 use crate::options::{OptionSpec, Options};
 use crate::workload::{Completion, Constructed, Workload};
 use quorate_checkers::history::{EventType, Events};
@@ -29,6 +29,7 @@ use quorate_targets::api::{Outcome, Request, kv::Session};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
 use std::time::Duration;
 
 const ACCOUNTS: OptionSpec = OptionSpec::new("accounts", "8", "number of accounts");
@@ -106,14 +107,22 @@ fn name(account: i64) -> String {
     format!("account-{account}")
 }
 
+/// Takes each operation from one of two sources, at random.
+struct Mix([Box<dyn Generator>; 2], ChaCha8Rng);
+
+impl Generator for Mix {
+    fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
+        // Without a free thread there is no operation, and so nothing to draw.
+        let chosen = if allowed.is_empty() { 0 } else { self.1.random_range(0..2_u64) };
+        self.0[chosen as usize].next(context, allowed)
+    }
+}
+
 impl Workload for Bank {
     fn main(&mut self) -> Box<dyn Generator> {
         let (accounts, most) = (self.accounts, self.transfer_max);
-        let (mut rng, mut mix) = (self.seed.stream("transfers"), self.seed.stream("mix"));
-        let main = from_fn(move |_, _| {
-            if mix.random_range(0..2_u64) == 0 {
-                return Some(Invocation::new("read"));
-            }
+        let mut rng = self.seed.stream("transfers");
+        let transfers = from_fn(move |_, _| {
             let from = rng.random_range(0..accounts);
             // Any account but `from`.
             let to = (from + rng.random_range(1..accounts)) % accounts;
@@ -121,6 +130,8 @@ impl Workload for Bank {
             let fields = [("from", from), ("to", to), ("amount", amount)];
             Some(Invocation::new("transfer").value(Value::object(fields)))
         });
+        let reads = from_fn(|_, _| Some(Invocation::new("read")));
+        let main = Mix([reads.boxed(), transfers.boxed()], self.seed.stream("mix"));
         // The load begins when an attempt to open the accounts has succeeded.
         opening(self.opening(), OPENING_EVERY, main).boxed()
     }

@@ -45,12 +45,8 @@ impl<'r, 't> Graph<'r, 't> {
     }
 
     /// Returns a shortest cycle through one of the nodes of `cycle`.
-    pub(crate) fn shorten(&self, cycle: Vec<Node>) -> Vec<Node> {
-        self.shorten_until(cycle, &|| false)
-    }
-
-    /// Like [`Graph::shorten`], but tries no further nodes once `stop` returns true.
-    pub(super) fn shorten_until(&self, cycle: Vec<Node>, stop: &dyn Fn() -> bool) -> Vec<Node> {
+    /// Tries no further nodes once `stop` returns true.
+    pub(crate) fn shorten(&self, cycle: Vec<Node>, stop: &dyn Fn() -> bool) -> Vec<Node> {
         let mut best = cycle.clone();
         for node in cycle.into_iter().take(TRIES_MAX).take_while(|_| !stop()) {
             if let Some(found) = self.path(node, node, best.len())

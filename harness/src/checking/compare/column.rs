@@ -8,7 +8,7 @@ use crate::checking::{self, Deadline, doubts};
 use crate::report::goodput::work;
 use crate::terminal::summary;
 use crate::text;
-use quorate_checkers::ambiguity::change_of_other_keys;
+use quorate_checkers::ambiguity::{change_of_other_keys, unchecked_change};
 use quorate_checkers::checker::Claims;
 use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, SmallestK};
 use quorate_checkers::final_phase;
@@ -204,7 +204,8 @@ fn add_doubts(
 ) {
     let silent = || checking::missing_evidence(history).map(str::to_owned);
     let unchanged = || {
-        let run = Some(history).filter(|it| doubts::is_intact_run(it))?;
+        let run = Some(history).filter(|it| doubts::is_intact_run(it));
+        let Some(run) = run else { return unchecked_change(history) };
         checking::run::invisible_changes(run).or_else(|| checking::run::stalled_changes(run))
     };
     if let Some(why) = final_phase::unfinished(history).or_else(silent).or_else(unchanged) {

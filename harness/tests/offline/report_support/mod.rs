@@ -292,16 +292,20 @@ pub(crate) fn log_lines(history: &History) -> Vec<LogLine> {
 
 /// Renders the report of a history with the usual plan.
 pub(crate) fn page(history: &History, verdict: &Verdict) -> String {
+    page_of(&plan(), history, verdict)
+}
+
+/// Like [`page`], for another plan.
+pub(crate) fn page_of(plan: &Plan, history: &History, verdict: &Verdict) -> String {
     let logs: Vec<String> = (1..=5).map(|n| format!("nodes/n{n}/stderr.log")).collect();
     let statuses = statuses(history);
     let messages = messages(history);
-    let (plan, statuses) = (plan(), &statuses);
     let log_lines = log_lines(history);
     render(&Sources {
-        plan: Some(&plan),
+        plan: Some(plan),
         history,
         verdict,
-        statuses,
+        statuses: &statuses,
         messages: &messages,
         links: &[],
         logs: &logs,

@@ -188,7 +188,7 @@ impl RaftKv {
         let Some(open) = self.txns.open.get_mut(&txn.number) else { return };
         let answer = open.step(number, &step, &context);
         if self.config.has(Bug::DirtyWrite) && matches!(step.0, Kind::W | Kind::Append) {
-            let writes = open.draft.take_writes();
+            let writes = std::mem::take(&mut open.draft.writes);
             self.txns.track_request(id, LeaderRequest::Write(step));
             let (unchanged, unchanged_below) = (BTreeMap::new(), BTreeMap::new());
             let work = Work::Commit { unchanged, unchanged_below, writes };

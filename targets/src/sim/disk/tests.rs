@@ -94,7 +94,7 @@ fn a_sync_can_hang_and_fail() {
     let mut disk = disk(Survival::Nothing);
     disk.behaviour.stuck = true;
     assert_eq!(disk.end_sync(), Ok(false));
-    assert!(disk.is_syncing());
+    assert!(disk.syncing.is_some());
     disk.behaviour = DiskBehaviour { stuck: false, fail: Ppm::ALWAYS, ..disk.behaviour };
     assert_eq!(disk.end_sync(), Err(DiskError::SyncFailed));
     disk.sync_failed();
