@@ -4,6 +4,7 @@ use super::cell::{Cell, Results};
 use super::goodput::Goodput;
 use super::service::Service;
 use super::transactions;
+use crate::checking::run::{invisible_changes, stalled_changes};
 use crate::checking::{self, Deadline, doubts};
 use crate::report::goodput::work;
 use crate::terminal::summary;
@@ -203,15 +204,13 @@ fn add_doubts(
     check: impl Fn(&History) -> Results,
 ) {
     let silent = || checking::missing_evidence(history).map(str::to_owned);
-    let unchanged = || {
-        let run = Some(history).filter(|it| doubts::is_intact_run(it));
-        let Some(run) = run else { return unchecked_change(history) };
-        checking::run::invisible_changes(run).or_else(|| checking::run::stalled_changes(run))
-    };
+    let is_run = doubts::is_intact_run(history);
+    let stalled = || invisible_changes(history).or_else(|| stalled_changes(history));
+    let unchanged = || if is_run { stalled() } else { unchecked_change(history) };
     if let Some(why) = final_phase::unfinished(history).or_else(silent).or_else(unchanged) {
         undecide(cells, models(cells, Valid::True), why);
     }
-    if models(cells, Valid::False).is_empty() || doubts::is_intact_run(history) {
+    if models(cells, Valid::False).is_empty() || is_run {
         return;
     }
     let (first, mut remaining) = (anomalies.clone(), BTreeMap::new());
