@@ -1,5 +1,6 @@
 //! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
+use crate::final_phase::of_key;
 use crate::findings::missing_argument;
 use crate::history::{ADDS, ASKS, EventType, History, OpIndex, OpView, TAKES};
 use crate::invariants::{encoded_change, feed, is_log, polled_values};
@@ -164,9 +165,13 @@ fn may_have_batches(history: &History) -> bool {
     });
     let lists = history.ops().filter(|op| !ASKS.contains(&op.verb())).flat_map(found);
     let results = results.chain(lists.filter_map(Value::as_items)).flatten();
-    let removed = arguments(&["remove"]).filter(|it| it.as_items().is_none());
+    let removed = arguments(&["delete", "remove"]).filter(|it| it.as_items().is_none());
+    // Writes of single values with reads of lists are rows.
+    let rows = history.ops().flat_map(found).filter_map(|it| Some((it.as_items()?, it)));
     is_split(&ADDS, &mut results.chain(removed))
-        || is_split(&["remove"], &mut arguments(&ADDS))
+        || is_split(&["delete", "remove"], &mut arguments(&ADDS))
+        || arguments(&["write"]).any(|it| !it.is_null() && it.as_items().is_none())
+            && is_split(&["write"], &mut rows.flat_map(|(items, all)| items.iter().chain([all])))
         || is_split(&["send"], &mut polled_values(history))
 }
 
@@ -308,20 +313,25 @@ pub fn change_of_other_keys(history: &History) -> impl Fn(&Anomaly) -> Option<St
 
 /// Describes a change of other keys that no checker has compared with the later reads of those.
 pub fn unchecked_change(history: &History) -> Option<String> {
-    history.ops().find(|op| op.key().is_some())?;
+    history.may_have_keys().then_some(())?;
     history.ops().find(|op| op.key().is_none() || names_keys(op))?;
     let find = find_foreign_change(history);
+    let observes = |op: &OpView<'_>| match op.verb() {
+        "cas" => op.output().is_some() || linearizable::refusal(op).is_some(),
+        f if ADDS.contains(&f) => op.short_result().is_some(),
+        f => op.output().is_some() && (asks(f) || f == "acquire"),
+    };
     history.by_key().groups().filter(|group| group.key.is_some()).find_map(|group| {
-        let reads = group.ops().filter(|op| asks(op.verb()) || op.verb() == "cas");
-        let reads: Vec<_> = reads.filter_map(|op| op.output().and(op.end())).collect();
+        let reads: Vec<_> = group.ops().filter(observes).filter_map(|op| op.end()).collect();
         let change = (!reads.is_empty()).then(|| find(&reads, false))?;
         change.filter(|op| !asks(op.verb()) || names_keys(op)).map(concerns_others)
     })
 }
 
 fn concerns_others(op: OpView<'_>) -> String {
-    let (f, at) = (op.f(), op.invoke.index);
-    format!("`{f}` at index {at} may concern other keys. Record it for each key, or leave it out")
+    let (f, at, keys) = (op.f(), op.invoke.index, of_key(op.key().filter(|_| names_keys(&op))));
+    let advice = "Record it for each key, or leave it out";
+    format!("`{f}`{keys} at index {at} may concern other keys. {advice}")
 }
 
 fn asks(verb: &str) -> bool {
@@ -350,7 +360,8 @@ pub fn find_foreign_change<'h>(
         if (TAKES.contains(&f) || f == "release") && is_stray(&op) {
             changes.entry(None).or_insert(op);
         }
-        if asks(f) || harmless.contains(&f) || harmless.contains(&op.f().as_str()) {
+        let is_harmless = asks(f) || harmless.contains(&f) || harmless.contains(&op.f().as_str());
+        if is_harmless && !(f == "acquire" && names_keys(&op)) {
             continue;
         }
         let is_known = stores(f) || f == "remove";

@@ -128,11 +128,10 @@ pub fn reveal_arguments(shown: &[String]) -> Vec<String> {
     original.split('\0').take(shown.len()).map(str::to_owned).collect()
 }
 
-/// Refuses a revealed text that needs the variable, unless that is set. `name` says what it is.
-pub fn require(name: &str, text: &str) -> Result<(), String> {
+/// Refuses a revealed text that needs the variable, unless that is set. `what` names its part.
+pub fn require(what: &str, text: &str) -> Result<(), String> {
     let is_missing = text.contains(MARK) && std::env::var(VARIABLE).is_err();
-    let why = || format!("the password of {name} is missing: set {VARIABLE}");
-    if is_missing { Err(why()) } else { Ok(()) }
+    if is_missing { Err(format!("{what} is missing: set {VARIABLE}")) } else { Ok(()) }
 }
 
 /// Returns a URL with its password. That of a running server may also be in the variable alone.
@@ -141,7 +140,7 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     let variable = std::env::var(VARIABLE).ok();
     let may_lack_password = is_running && !url.contains(MARK);
     if url.contains(MARK) {
-        require(shown, &url)?;
+        require(&format!("the password of {shown}"), &url)?;
         let password = text::url(variable.as_deref().unwrap_or_default()).replace('/', "%2F");
         url = url.replace(MARK, &password);
         locked(&PASSWORDS).insert(password);

@@ -80,6 +80,7 @@ fn refute(history: &History, options: &Options, stop: &(dyn Fn() -> bool + Sync)
     let rules = Options { if_order_unknown: IfOrderUnknown::Pass, ..options.clone() };
     let mut report = check_until(history, &rules, stop);
     (search.choices, search.steps) = (0, options.steps.min(STEPS_OTHERS));
+    search.keys.reads_before_writes &= report.valid != Valid::False;
     let searched = check_until(history, &search, stop);
     if report.valid != Valid::False && searched.valid != Valid::Unknown {
         return searched;

@@ -565,6 +565,47 @@ fn dirty_writes_of_registers_need_committed_writers() {
 }
 
 #[test]
+fn a_search_that_gives_up_says_that_only_the_rules_were_applied() {
+    // Either order of the writes of x closes a cycle, but only together with one of y.
+    let text = r#"(
+        0 ok ["w","x",1],["w","a",1]
+        1 ok ["w","x",2],["w","b",1]
+        2 ok ["w","y",1],["w","c",1]
+        3 ok ["w","y",2],["w","d",1]
+        4 ok ["r","x",1],["r","c",1],["r","d",1]
+        5 ok ["r","x",2],["r","c",1],["r","d",1]
+        6 ok ["r","y",1],["r","a",1],["r","b",1]
+        7 ok ["r","y",2],["r","a",1],["r","b",1]
+        )"#;
+    let (models, workload) = (vec![Model::Serializable], Some(Workload::Register));
+    let if_order_unknown = IfOrderUnknown::Refute;
+    let options = Options { models, workload, if_order_unknown, ..Options::default() };
+    assert_eq!(check(&history(text), &options).valid, Valid::False);
+    let report = check(&history(text), &Options { steps: 0, ..options });
+    assert_eq!(report.valid, Valid::True);
+    assert!(report.why.unwrap().starts_with("valid by Elle's rules"));
+}
+
+#[test]
+fn the_rule_of_a_promise_does_not_refute_read_uncommitted() {
+    let text = r#"(
+        0 ok ["w","y",1],["r","x",1],["w","x",2]
+        1 ok ["w","x",1],["r","y",1],["w","y",2]
+        )"#;
+    let options = Options {
+        models: vec![Model::Serializable],
+        workload: Some(Workload::Register),
+        keys: KeyRules { reads_before_writes: true, ..KeyRules::default() },
+        if_order_unknown: IfOrderUnknown::Refute,
+        everything: true,
+        ..Options::default()
+    };
+    let report = check(&history(text), &options);
+    assert_eq!(report.models["read-committed"], Valid::False);
+    assert_ne!(report.models["read-uncommitted"], Valid::False);
+}
+
+#[test]
 fn rows_that_nobody_inserted_may_be_older_than_the_history() {
     let excerpt = history("0 ok [\"rp\",true,{\"1\":5}],[\"delete\",1]\n0 ok [\"rp\",true,{}]");
     let (whole, _) = excerpt.with_earlier_writes().unwrap();

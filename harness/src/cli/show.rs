@@ -106,10 +106,17 @@ fn pick<'a>(args: &Args, history: &'a History) -> Result<(Vec<EventView<'a>>, bo
     // Without an operation such as `flushall`, a check of this key would raise a false alarm.
     let foreign = args.key.as_ref().and_then(|_| {
         let own: Vec<_> = history.events().iter().filter(has_key).map(|it| it.index).collect();
-        find_foreign_change(history)(&own, true).map(|op| op.invoke.index)
+        find_foreign_change(history)(&own, true)
     });
-    let is_foreign =
-        |at| foreign.is_some_and(|it| history.op_at(at).is_some_and(|op| op.invoke.index == it));
+    // If that is an operation on this list of keys, the others change its items.
+    let items = foreign.filter(|op| has_key(&op.invoke)).and_then(|op| op.key()?.as_list());
+    let is_item = |key: &Value| items.is_some_and(|items| items.contains(key));
+    let shares =
+        |key: &Value| is_item(key) || key.as_list().is_some_and(|it| it.iter().any(is_item));
+    let is_foreign = |at| {
+        let op = foreign.and_then(|it| Some((it, history.op_at(at)?)));
+        op.is_some_and(|(it, op)| op.position == it.position || op.key().is_some_and(shares))
+    };
     let events = history
         .events()
         .iter()

@@ -161,7 +161,7 @@ fn describe_event(event: EventView<'_>, is_in_anomaly: bool) -> String {
 }
 
 fn from_trace<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Line> {
-    // The forms of messages shown for each link since one of its ends last changed.
+    // The messages shown for each link since one of its ends last changed, without their digits.
     let mut shown: BTreeMap<(NodeId, NodeId), BTreeSet<String>> = BTreeMap::new();
     // The texts of the messages in transit, by number.
     let mut sent: BTreeMap<u64, String> = BTreeMap::new();
@@ -190,7 +190,7 @@ fn from_trace<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Line> {
                 let text = sent.get(&entry.number).filter(|_| text.is_empty()).unwrap_or(&text);
                 let arrives = entry.kind == EventKind::Deliver;
                 let (from, to) = if arrives { (peer, node) } else { (node, peer) };
-                let form = format!("{arrives}{}", form(text));
+                let form = format!("{arrives}{}", text.replace(|c: char| c.is_ascii_digit(), ""));
                 if shown.entry((from, to)).or_default().insert(form) {
                     let fate = if arrives { "" } else { "  (lost)" };
                     let route = Route { from: vec![from], to: vec![to] };
@@ -205,20 +205,4 @@ fn from_trace<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Line> {
         lines.push(Line { time: entry.time.0, message: None, text: event });
     }
     lines
-}
-
-/// Returns the form of a message: its text without digits.
-fn form(text: &str) -> String {
-    text.chars().filter(|c| !c.is_ascii_digit()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn messages_of_one_form_differ_in_numbers_only() {
-        assert_eq!(form("Append 12 of 7"), form("Append 9 of 13"));
-        assert_ne!(form("entries: []"), form("entries: [x]"));
-    }
 }

@@ -38,14 +38,15 @@ impl Subject {
                 let mut options = plan.target_options.clone();
                 for (name, value) in &mut options {
                     *value = secret::reveal_option(name, value);
-                    secret::require(&format!("the option {name}"), value).map_err(usage_error)?;
+                    secret::require(&format!("the hidden value of {name}"), value)
+                        .map_err(usage_error)?;
                 }
                 let options = file.with_options(&options).map_err(usage_error_from)?;
                 Ok(Subject::External(Box::new(file), options))
             }
             (SubjectKind::Maelstrom(nodes), None) => {
                 let arguments = secret::reveal_arguments(&nodes.arguments).concat();
-                secret::require("the nodes", &arguments).map_err(usage_error)?;
+                secret::require("the password of the nodes", &arguments).map_err(usage_error)?;
                 Ok(Subject::Maelstrom(nodes.clone()))
             }
             (SubjectKind::Simulated(conditions), None) if plan.scenario().is_some() => {

@@ -10,7 +10,7 @@ use crate::world::cluster::{Cluster, ClusterError, Launch, NodeExit, preflight};
 use crate::world::external::client::{CommandClient, CommandError, with_log};
 use crate::world::external::deployment::Deployment;
 use crate::world::external::run_keys::RunKeys;
-use crate::world::external::{builtin, http, shell};
+use crate::world::external::{builtin, http, schemes, shell};
 use crate::world::injector::unproved;
 use crate::world::processes::{NodeKind, Processes, StartError};
 use crate::world::remote::{Faults, Fleet};
@@ -147,13 +147,15 @@ pub(super) fn start(
             Client::BuiltIn(client) => world.threads.add([*client]),
         }
     }
-    if cluster.is_none() && members.len() == 1 {
-        // Its status is of no use, and would take a connection that a pooler then denies a client.
+    let client = builtin::Client::of(deployment, &members, keys.as_ref());
+    let client = client.map_err(StartError::FirstOperation)?;
+    let is_sql = client.as_ref().is_some_and(|client| schemes::is_sql(client.scheme));
+    if cluster.is_none() && (members.len() == 1 || is_sql) {
+        // No fault needs a status, whose connection a pooler may then deny to a client.
         return Ok(world);
     }
-    let client = builtin::Client::of(deployment, &members, keys.as_ref());
     let leader_command = deployment.file().commands(1).leader;
-    let source = Arc::new(match client.map_err(StartError::FirstOperation)? {
+    let source = Arc::new(match client {
         Some(client) if leader_command.is_none() => StatusSource::built_in(client, plan),
         _ => StatusSource::Commands(deployment.clone()),
     });

@@ -481,7 +481,10 @@ fn passwords_that_nodes_and_clients_print_are_masked() {
 fn a_run_is_not_repeated_without_the_password_of_its_option() {
     let lines = "start = 'exec sleep 999'\noptions = { token = 'none' }";
     let (_, code, stderr) = run_with("exit", lines, "-t 1s --target-opt 'token=$QUORATE_PASSWORD'");
-    assert!(code == Some(254) && stderr.contains("the option token is missing"), "{stderr}");
+    assert!(
+        code == Some(254) && stderr.contains("the hidden value of token is missing"),
+        "{stderr}"
+    );
 }
 
 #[test]

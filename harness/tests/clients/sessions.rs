@@ -73,6 +73,32 @@ fn isolation_leaves_the_tables_of_the_user_alone_behind_a_pooler() {
     assert_eq!(run(&direct, "select * from test, other").unwrap(), [["7", "8"]]);
 }
 
+#[test]
+fn several_nodes_need_no_larger_pool_than_their_clients() {
+    let Some(server) = Server::start("postgres", 0) else { return };
+    let Some(pooler) = Server::start("pgbouncer", server.port) else { return };
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let run = |url: &str, statement: &str| {
+        runtime.block_on(async {
+            sql::connect(&Url::parse(url).unwrap()).await?.0.run(statement).await
+        })
+    };
+    let direct = server.url(server.port);
+    while run(&direct, "select 1").is_err_and(|error| error.to_string().contains("57P03")) {
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    let console = format!("postgres://pgbouncer@127.0.0.1:{}/pgbouncer", pooler.port);
+    run(&console, "set pool_mode = session").unwrap();
+    run(&console, "set default_pool_size = 4").unwrap();
+    let (folder, url) = (tempfile::tempdir().unwrap(), pooler.url(pooler.port));
+    let file = format!("nodes = 2\nclient = {url:?}\n[promises]\nappend = 'read-committed'\n");
+    std::fs::write(folder.path().join("pool.toml"), file).unwrap();
+    let mut run = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    run.args(["run", "pool.toml", "-c", "4", "-t", "2s", "--timeout", "20s"]).current_dir(&folder);
+    let ran = run.output().unwrap();
+    assert_eq!(ran.status.code(), Some(0), "{ran:?}");
+}
+
 /// The first attempt takes six seconds. Other running servers would not get a second one.
 #[test]
 fn a_replica_gets_more_time_for_the_first_operation() {

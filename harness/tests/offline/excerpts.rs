@@ -134,7 +134,12 @@ fn an_excerpt_beside_the_plan_of_its_run_is_still_an_excerpt() {
 fn a_list_of_keys_is_not_complete_without_the_writes_of_its_items() {
     let folder = tempfile::tempdir().unwrap();
     let both = r#"["a","b"]"#;
-    let ops = [("write", both, "[1,2]"), ("write", r#""a""#, "5"), ("read", both, "[5,2]")];
+    let ops = [
+        ("write", both, "[1,2]"),
+        ("write", both, "[5,2]"),
+        ("write", r#""a""#, "1"),
+        ("read", both, "[1,2]"),
+    ];
     fs::write(folder.path().join("all.jsonl"), lines(&ops)).unwrap();
     let part = quorate(folder.path(), &["show", "all.jsonl", "--key", both, "--format", "json"]);
     fs::write(folder.path().join("part.jsonl"), part.stdout).unwrap();

@@ -46,35 +46,23 @@ impl Client {
         let Some(server) = self.book.get(node) else {
             return Event::Refused(format!("{node} is down"));
         };
+        macro_rules! send {
+            ($api:ident, $path:literal, $request:ident) => {{
+                let error = |reason| $api::Response::Error { definite: true, reason };
+                self.send_to_api(&server, $path, $request, error).await
+            }};
+        }
         match request {
-            Request::Kv(request) => {
-                let error = |reason| kv::Response::Error { definite: true, reason };
-                self.send_to_api(&server, "kv", request, error).await
-            }
-            Request::Orders(request) => {
-                let error = |reason| orders::Response::Error { definite: true, reason };
-                self.send_to_api(&server, "orders", request, error).await
-            }
+            Request::Kv(request) => send!(kv, "kv", request),
+            Request::Orders(request) => send!(orders, "orders", request),
             // A superset of the key-value API, with the same path.
-            Request::Store(request) => {
-                let error = |reason| store::Response::Error { definite: true, reason };
-                self.send_to_api(&server, "kv", request, error).await
-            }
+            Request::Store(request) => send!(store, "kv", request),
+            Request::Log(request) => send!(log, "log", request),
+            Request::Queue(request) => send!(queue, "queue", request),
+            Request::Events(request) => send!(events, "events", request),
             Request::Txn(request) => {
                 let error = |reason| txn::Response::Refused { reason };
                 self.send_to_api(&server, "txn", request, error).await
-            }
-            Request::Log(request) => {
-                let error = |reason| log::Response::Error { definite: true, reason };
-                self.send_to_api(&server, "log", request, error).await
-            }
-            Request::Queue(request) => {
-                let error = |reason| queue::Response::Error { definite: true, reason };
-                self.send_to_api(&server, "queue", request, error).await
-            }
-            Request::Events(request) => {
-                let error = |reason| events::Response::Error { definite: true, reason };
-                self.send_to_api(&server, "events", request, error).await
             }
             Request::Lock(_) | Request::Watch(_) => {
                 Event::Refused("this API has no locks or watches".into())

@@ -106,13 +106,13 @@ pub(super) fn check(
 pub(super) fn check_stalled(
     feed: &Feed<'_>,
     group: &KeyGroup<'_>,
-    [begin, finals, settled]: [Option<OpIndex>; 3],
+    [begin, finals, settled, mark]: [Option<OpIndex>; 4],
     findings: &mut Findings,
 ) {
     let (Some(begin), Some(newest)) = (begin, feed.newest(|it| it.is_polled)) else { return };
     let behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
     let ends = behind.clone().filter(|poll| poll.last == poll.after || poll.last >= newest);
-    let due = final_replicas(group, "poll", [finals, settled]);
+    let due = final_replicas(group, "poll", [finals, settled, mark]);
     let mut last: BTreeMap<_, _> = ends.clone().map(|poll| (replica(&poll.op), poll)).collect();
     // A batch is an end, too, if its reader did not go on and its replica has not shown more.
     let next: BTreeSet<_> = behind.clone().map(|poll| (poll.op.process(), poll.after)).collect();

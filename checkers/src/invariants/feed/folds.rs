@@ -15,7 +15,7 @@ use crate::value::Value;
 pub(super) fn check(
     feed: &Feed<'_>,
     group: &KeyGroup<'_>,
-    [final_phase, settled]: [Option<OpIndex>; 2],
+    [final_phase, settled, mark]: [Option<OpIndex>; 3],
     findings: &mut Findings,
 ) {
     let known = known_up_to(feed);
@@ -35,10 +35,10 @@ pub(super) fn check(
     // A view that never moves is the sum of its events too, but has hardly been tested.
     let is_final = |view: &&View<'_>| final_phase.is_some_and(|begin| begin < view.op.invoke.index);
     let views = || feed.views.iter().filter(is_final);
-    // Each replica with a `final?` view must have all events, or else one of them. But a run waits
+    // Each final replica must have all events, or else one of the views. But a run waits
     // only for the positions that were known when its final phase began.
     let is_run = group.history().is_run();
-    let due = final_replicas(group, "view", [final_phase, settled]).into_keys().map(Some);
+    let due = final_replicas(group, "view", [final_phase, settled, mark]).into_keys().map(Some);
     let due = due.filter(|_| final_phase.is_some());
     for place in due.chain(views().next().map(|_| None)) {
         let own = views().filter(|view| place.is_none_or(|it| it == replica(&view.op)));

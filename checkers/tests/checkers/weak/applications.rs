@@ -10,7 +10,7 @@ use quorate_checkers::verdict::Valid;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 fn json(text: &str) -> Value {
     Value::from_json(text).unwrap()
@@ -31,6 +31,13 @@ fn is_before(a: &OpView<'_>, b: &OpView<'_>) -> bool {
 /// Returns whether an event is in the final phase.
 fn is_final(history: &History, index: u32) -> bool {
     history.nemesis().any(|mark| mark.index.0 < index)
+}
+
+/// Groups operations by their nodes. Those without a node form one group.
+fn by_node<'a>(ops: impl IntoIterator<Item = OpView<'a>>) -> Vec<Vec<OpView<'a>>> {
+    let mut nodes: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    ops.into_iter().for_each(|op| nodes.entry(op.invoke.node()).or_default().push(op));
+    nodes.into_values().collect()
 }
 
 fn verdict(is_violated: bool, is_open: bool) -> Valid {
@@ -149,7 +156,7 @@ fn feed_by_definition(history: &History) -> Valid {
     verdict(is_violated, is_open).and(end_by_definition(history))
 }
 
-/// Checks that the polls and views of the final phase have all acknowledged events.
+/// Checks that the polls and views of the final phase have all acknowledged events, at each node.
 fn end_by_definition(history: &History) -> Valid {
     let finals = |f| done(history, f).into_iter().filter(|op| is_final(history, interval(op).0));
     let (mut read, mut end) = (0, None);
@@ -159,15 +166,16 @@ fn end_by_definition(history: &History) -> Valid {
             (read, end) = (read + 1, None);
         }
     }
-    let viewed = finals("view").map(|view| numbers(view.output().unwrap())[0]).max();
+    let reached = |views: &Vec<OpView<'_>>| {
+        views.iter().map(|view| numbers(view.output().unwrap())[0]).max().unwrap()
+    };
+    let viewed = by_node(finals("view")).iter().map(reached).min();
     let acknowledged: Vec<i64> = done(history, "append").iter().map(event).collect();
     let polled: Vec<Vec<i64>> = done(history, "poll").iter().flat_map(entries).collect();
     let newest = polled.iter().filter(|it| acknowledged.contains(&it[1])).map(|it| it[0]).max();
     let newest = newest.unwrap_or(0);
-    let has_stalled = finals("poll").any(|poll| {
-        let catches_up = |later| interval(&later) > interval(&poll) && passes(&later, newest);
-        entries(&poll).is_empty() && after(&poll) < newest && !finals("poll").any(catches_up)
-    });
+    let all: Vec<_> = finals("poll").collect();
+    let has_stalled = by_node(all.clone()).iter().any(|polls| stays_behind(polls, &all, newest));
     let (mut is_violated, mut is_open) = (false, has_stalled);
     for op in done(history, "append") {
         let has_it = |poll| entries(&poll).iter().any(|entry| entry[1] == event(&op));
@@ -183,6 +191,20 @@ fn end_by_definition(history: &History) -> Valid {
             viewed.is_some() && viewed < field(op.output().unwrap(), "position").max(Some(newest));
     }
     verdict(is_violated, is_open)
+}
+
+/// Checks whether the final polls of a node ended before the `newest` event: one was empty and no
+/// later one passed that event, or none did and a reader of a named node went no further.
+fn stays_behind(polls: &[OpView<'_>], all: &[OpView<'_>], newest: i64) -> bool {
+    polls.iter().filter(|poll| after(poll) < newest).any(|poll| {
+        let mut passing = polls.iter().filter(|other| passes(other, newest));
+        let Some(last) = entries(poll).iter().map(|entry| entry[0]).max() else {
+            return passing.all(|other| interval(other) < interval(poll));
+        };
+        let goes_on =
+            all.iter().any(|next| (next.process(), after(next)) == (poll.process(), last));
+        poll.invoke.node().is_some() && passing.next().is_none() && !goes_on
+    })
 }
 
 #[test]
@@ -202,6 +224,12 @@ fn random_requests(rng: &mut ChaCha8Rng) -> History {
     })
 }
 
+/// Checks whether each of these reads that no other follows finds no effect.
+fn ends_without_effect(reads: &[OpView<'_>]) -> bool {
+    let mut last = reads.iter().filter(|read| !reads.iter().any(|op| is_before(read, op)));
+    last.all(|read| read.output() == Some(&int(0)))
+}
+
 fn once_by_definition(history: &History) -> Valid {
     let (mut is_violated, mut is_open, mut is_repeated) = (false, false, false);
     for key in [int(0), int(1)] {
@@ -215,14 +243,18 @@ fn once_by_definition(history: &History) -> Valid {
             let may = sent.iter().any(|op| op.outcome != EventType::Fail && !is_before(read, op));
             is_violated |= read.output() > Some(&int(may.into()));
         }
-        let mut last = reads.iter().filter(|read| !reads.iter().any(|op| is_before(read, op)));
-        let is_missing = last.all(|read| read.output() == Some(&int(0)));
+        let is_missing = ends_without_effect(&reads);
+        let nodes = by_node(reads.clone());
         let answers: BTreeSet<_> = sent.iter().filter_map(OpView::output).collect();
         reads.retain(|read| sent.iter().all(|op| op.output().is_none() || is_before(op, read)));
         if !answers.is_empty() {
-            let has_waited = reads.iter().any(|read| is_final(history, interval(read).0));
-            is_violated |= answers.len() > 1 || is_missing && has_waited;
+            let has_waited = |read: &OpView<'_>| is_final(history, interval(read).0);
+            is_violated |= answers.len() > 1 || is_missing && reads.iter().any(has_waited);
             is_open |= is_missing || reads.is_empty();
+            let is_due = |own: &&Vec<OpView<'_>>| {
+                reads.iter().any(|it| has_waited(it) && it.invoke.node() == own[0].invoke.node())
+            };
+            is_open |= nodes.iter().filter(is_due).any(|own| ends_without_effect(own));
         }
     }
     verdict(is_violated, is_open || !is_repeated)

@@ -26,7 +26,7 @@ const WRITER: NodeId = NodeId(0);
 /// The client of one thread.
 pub struct Client {
     /// The start of the URLs.
-    scheme: &'static str,
+    pub(crate) scheme: &'static str,
     urls: BTreeMap<NodeId, Url>,
     limit: Duration,
     /// Connections that wait for a request.
