@@ -167,11 +167,12 @@ fn may_have_batches(history: &History) -> bool {
     let results = results.chain(lists.filter_map(Value::as_items)).flatten();
     let removed = arguments(&["delete", "remove"]).filter(|it| it.as_items().is_none());
     // Writes of single values with reads of lists are rows.
-    let rows = history.ops().flat_map(found).filter_map(|it| Some((it.as_items()?, it)));
+    let written: BTreeSet<_> = arguments(&["write"]).collect();
+    let rows = history.ops().flat_map(found).filter(|it| !written.contains(it));
     is_split(&ADDS, &mut results.chain(removed))
         || is_split(&["delete", "remove"], &mut arguments(&ADDS))
-        || arguments(&["write"]).any(|it| !it.is_null() && it.as_items().is_none())
-            && is_split(&["write"], &mut rows.flat_map(|(items, all)| items.iter().chain([all])))
+        || written.iter().any(|it| !it.is_null() && it.as_items().is_none())
+            && is_split(&["write"], &mut rows.filter_map(Value::as_items).flatten())
         || is_split(&["send"], &mut polled_values(history))
 }
 
@@ -318,7 +319,7 @@ pub fn unchecked_change(history: &History) -> Option<String> {
     let find = find_foreign_change(history);
     let observes = |op: &OpView<'_>| match op.verb() {
         "cas" => op.output().is_some() || linearizable::refusal(op).is_some(),
-        f if ADDS.contains(&f) => op.short_result().is_some(),
+        f if ADDS.contains(&f) => op.output().is_some_and(|it| !it.is_null() && it != op.input()),
         f => op.output().is_some() && (asks(f) || f == "acquire"),
     };
     history.by_key().groups().filter(|group| group.key.is_some()).find_map(|group| {
@@ -361,7 +362,7 @@ pub fn find_foreign_change<'h>(
             changes.entry(None).or_insert(op);
         }
         let is_harmless = asks(f) || harmless.contains(&f) || harmless.contains(&op.f().as_str());
-        if is_harmless && !(f == "acquire" && names_keys(&op)) {
+        if is_harmless && !(matches!(f, "acquire" | "release") && names_keys(&op)) {
             continue;
         }
         let is_known = stores(f) || f == "remove";

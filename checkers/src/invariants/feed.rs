@@ -34,7 +34,7 @@ mod observations;
 
 pub use observations::{Feed, Poll, Sighting, View};
 
-use crate::final_phase::{self, FINAL_PHASE, KeyPhase, mark_of_others};
+use crate::final_phase::{self, FINAL_PHASE, KeyPhase};
 use crate::findings::Findings;
 use crate::history::{History, OpIndex, OpView};
 use crate::verdict::CheckerReport;
@@ -90,9 +90,9 @@ pub fn check(history: &History) -> CheckerReport {
         deliveries::check(&feed, rounds, open.as_ref(), is_due, &mut findings);
         let settled = feed.appends.iter().filter_map(|it| it.op.output().and(it.op.end())).max();
         let reads = round(None).or(mark).or(final_phase);
-        let (first, healed) = (mark.min(reads).or(reads), mark_of_others(history, begin));
-        deliveries::check_stalled(&feed, &group, [first, reads, settled, healed], &mut findings);
-        folds::check(&feed, &group, [final_phase, settled, healed], &mut findings);
+        let first = mark.min(reads).or(reads);
+        deliveries::check_stalled(&feed, &group, [first, reads, settled, mark], &mut findings);
+        folds::check(&feed, &group, [final_phase, settled, mark], &mut findings);
         polls += feed.polls.len();
         if count(&findings) > before && feed.may_have_cursor() {
             let why = "a poll without a position may have continued an earlier one; record as \

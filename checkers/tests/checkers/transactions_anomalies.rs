@@ -580,10 +580,14 @@ fn a_search_that_gives_up_says_that_only_the_rules_were_applied() {
     let (models, workload) = (vec![Model::Serializable], Some(Workload::Register));
     let if_order_unknown = IfOrderUnknown::Refute;
     let options = Options { models, workload, if_order_unknown, ..Options::default() };
-    assert_eq!(check(&history(text), &options).valid, Valid::False);
-    let report = check(&history(text), &Options { steps: 0, ..options });
-    assert_eq!(report.valid, Valid::True);
-    assert!(report.why.unwrap().starts_with("valid by Elle's rules"));
+    let stopped_after = |polls| {
+        let polled = AtomicU32::new(0);
+        check_until(&history(text), &options, &|| polled.fetch_add(1, Ordering::Relaxed) >= polls)
+    };
+    assert_eq!(stopped_after(u32::MAX).valid, Valid::False);
+    let passed: Vec<_> = (0..100).map(stopped_after).filter(|it| it.valid == Valid::True).collect();
+    assert!(!passed.is_empty());
+    assert!(passed.into_iter().all(|it| it.why.unwrap().starts_with("valid by Elle's rules")));
 }
 
 #[test]

@@ -13,8 +13,8 @@ pub(super) use models::{doubt_other_models, violates};
 use crate::plan::command::quote;
 use quorate_checkers::ambiguity::{self, accesses, change_of_other_keys, missing_key, names_keys};
 use quorate_checkers::checker::{
-    BANK, CAUSAL_REVERSE, CONVERGENCE, COUNTER, Claims, G2, LOCK, MONOTONIC, SESSION, SET,
-    TOTAL_QUEUE,
+    BANK, CAUSAL_REVERSE, CONVERGENCE, COUNTER, Claims, EXACTLY_ONCE, G2, LOCK, MONOTONIC, SESSION,
+    SET, TOTAL_QUEUE,
 };
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::invariants::feed;
@@ -183,7 +183,7 @@ pub(super) fn doubt(
 /// Checks whether models or guarantees assume that each operation concerns only its own key.
 pub(super) fn checks_by_key(history: &History, claims: &Claims) -> bool {
     // These checkers notice a missing key, but take a list of keys for a single one.
-    let needs_lists = [&CAUSAL_REVERSE, &LOCK, &MONOTONIC, &SET, &TOTAL_QUEUE]
+    let needs_lists = [&CAUSAL_REVERSE, &EXACTLY_ONCE, &LOCK, &MONOTONIC, &SET, &TOTAL_QUEUE]
         .iter()
         .any(|it| claims.guarantees.contains(it));
     !(claims.objects.is_empty() && claims.registers.is_empty())

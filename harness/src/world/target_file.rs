@@ -150,11 +150,11 @@ pub(super) fn start(
     let client = builtin::Client::of(deployment, &members, keys.as_ref());
     let client = client.map_err(StartError::FirstOperation)?;
     let is_sql = client.as_ref().is_some_and(|client| schemes::is_sql(client.scheme));
-    if cluster.is_none() && (members.len() == 1 || is_sql) {
+    let leader_command = deployment.file().commands(1).leader;
+    if cluster.is_none() && (members.len() == 1 || is_sql && leader_command.is_none()) {
         // No fault needs a status, whose connection a pooler may then deny to a client.
         return Ok(world);
     }
-    let leader_command = deployment.file().commands(1).leader;
     let source = Arc::new(match client {
         Some(client) if leader_command.is_none() => StatusSource::built_in(client, plan),
         _ => StatusSource::Commands(deployment.clone()),

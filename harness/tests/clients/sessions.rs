@@ -74,7 +74,7 @@ fn isolation_leaves_the_tables_of_the_user_alone_behind_a_pooler() {
 }
 
 #[test]
-fn several_nodes_need_no_larger_pool_than_their_clients() {
+fn a_pooler_needs_only_a_connection_for_each_client_and_node() {
     let Some(server) = Server::start("postgres", 0) else { return };
     let Some(pooler) = Server::start("pgbouncer", server.port) else { return };
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -94,7 +94,7 @@ fn several_nodes_need_no_larger_pool_than_their_clients() {
     let file = format!("nodes = 2\nclient = {url:?}\n[promises]\nappend = 'read-committed'\n");
     std::fs::write(folder.path().join("pool.toml"), file).unwrap();
     let mut run = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    run.args(["run", "pool.toml", "-c", "4", "-t", "2s", "--timeout", "20s"]).current_dir(&folder);
+    run.args(["run", "pool.toml", "-c", "2", "-t", "2s", "--timeout", "20s"]).current_dir(&folder);
     let ran = run.output().unwrap();
     assert_eq!(ran.status.code(), Some(0), "{ran:?}");
 }

@@ -6,7 +6,7 @@
 
 use super::observations::{Append, Feed, Poll, Sighting};
 use crate::FxMap;
-use crate::final_phase::{final_replicas, is_final, replica};
+use crate::final_phase::{final_replicas, is_final, node, replica};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
@@ -245,12 +245,15 @@ fn end_of_feed<'a>(
     begin: OpIndex,
     counts: impl Fn(&OpView<'_>) -> bool,
 ) -> Option<Poll<'a>> {
-    let (mut reached, mut end) = (0, None);
+    let (mut reached, mut end) = (0, None::<Poll<'a>>);
     for poll in feed.polls.iter().filter(|poll| poll.op.invoke.index > begin) {
         if poll.after <= reached && reached < poll.last {
             (reached, end) = (poll.last, None);
         } else if poll.after == reached && counts(&poll.op) {
             end = Some(*poll);
+        } else if reached < poll.after && poll.after < poll.last {
+            // The node has only lagged.
+            end.take_if(|it| it.op.precedes(&poll.op) && node(&it.op) == node(&poll.op));
         }
     }
     end

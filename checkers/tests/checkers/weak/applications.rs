@@ -165,6 +165,8 @@ fn end_by_definition(history: &History) -> Valid {
         while passes(&poll, read + 1) {
             (read, end) = (read + 1, None);
         }
+        let goes_on = after(&poll) > read && passes(&poll, after(&poll) + 1);
+        end.take_if(|it| goes_on && is_before(it, &poll) && it.invoke.node() == poll.invoke.node());
     }
     let reached = |views: &Vec<OpView<'_>>| {
         views.iter().map(|view| numbers(view.output().unwrap())[0]).max().unwrap()
@@ -176,7 +178,13 @@ fn end_by_definition(history: &History) -> Valid {
     let newest = newest.unwrap_or(0);
     let all: Vec<_> = finals("poll").collect();
     let has_stalled = by_node(all.clone()).iter().any(|polls| stays_behind(polls, &all, newest));
-    let (mut is_violated, mut is_open) = (false, has_stalled);
+    let is_silent = |f| {
+        let asked = history.ops().filter(|op| is_final(history, interval(op).0));
+        let asked = asked.filter(|op| op.f().as_str() == f && op.invoke.node().is_some());
+        by_node(asked).iter().any(|own| own.iter().all(|op| op.output().is_none()))
+    };
+    let is_silent = newest > 0 && is_silent("poll") || is_silent("view");
+    let (mut is_violated, mut is_open) = (false, has_stalled || is_silent);
     for op in done(history, "append") {
         let has_it = |poll| entries(&poll).iter().any(|entry| entry[1] == event(&op));
         let is_missing = !is_final(history, interval(&op).1) && !finals("poll").any(has_it);
@@ -235,6 +243,7 @@ fn once_by_definition(history: &History) -> Valid {
     for key in [int(0), int(1)] {
         let ops = history.ops().filter(|op| op.key() == Some(&key));
         let (sent, mut reads): (Vec<_>, Vec<_>) = ops.partition(|op| op.f().as_str() == "request");
+        let mut asked = reads.clone();
         reads.retain(|read| read.outcome == EventType::Ok);
         is_repeated |= sent.len() > 1;
         let mut retries = sent.iter().filter(|op| op.outcome != EventType::Fail).skip(1);
@@ -244,17 +253,19 @@ fn once_by_definition(history: &History) -> Valid {
             is_violated |= read.output() > Some(&int(may.into()));
         }
         let is_missing = ends_without_effect(&reads);
-        let nodes = by_node(reads.clone());
+        let answered = reads.clone();
         let answers: BTreeSet<_> = sent.iter().filter_map(OpView::output).collect();
-        reads.retain(|read| sent.iter().all(|op| op.output().is_none() || is_before(op, read)));
+        asked.retain(|read| sent.iter().all(|op| op.output().is_none() || is_before(op, read)));
+        reads.retain(|read| asked.iter().any(|it| it.position == read.position));
         if !answers.is_empty() {
             let has_waited = |read: &OpView<'_>| is_final(history, interval(read).0);
             is_violated |= answers.len() > 1 || is_missing && reads.iter().any(has_waited);
             is_open |= is_missing || reads.is_empty();
-            let is_due = |own: &&Vec<OpView<'_>>| {
-                reads.iter().any(|it| has_waited(it) && it.invoke.node() == own[0].invoke.node())
-            };
-            is_open |= nodes.iter().filter(is_due).any(|own| ends_without_effect(own));
+            for node in asked.into_iter().filter(has_waited).filter_map(|op| op.invoke.node()) {
+                let is_own = |op: &OpView<'_>| op.invoke.node() == Some(node);
+                let own: Vec<_> = answered.iter().copied().filter(is_own).collect();
+                is_open |= !reads.iter().any(is_own) || ends_without_effect(&own);
+            }
         }
     }
     verdict(is_violated, is_open || !is_repeated)
