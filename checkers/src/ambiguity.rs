@@ -170,7 +170,7 @@ fn may_have_batches(history: &History) -> bool {
     let written: BTreeSet<_> = arguments(&["write"]).collect();
     let rows = history.ops().flat_map(found).filter(|it| !written.contains(it));
     is_split(&ADDS, &mut results.chain(removed))
-        || is_split(&["delete", "remove"], &mut arguments(&ADDS))
+        || is_split(&["contains", "delete", "remove"], &mut arguments(&ADDS))
         || written.iter().any(|it| !it.is_null() && it.as_items().is_none())
             && is_split(&["write"], &mut rows.filter_map(Value::as_items).flatten())
         || is_split(&["send"], &mut polled_values(history))
@@ -317,10 +317,11 @@ pub fn unchecked_change(history: &History) -> Option<String> {
     history.may_have_keys().then_some(())?;
     history.ops().find(|op| op.key().is_none() || names_keys(op))?;
     let find = find_foreign_change(history);
+    let has_result = |op: &OpView<'_>| op.output().is_some_and(|v| !v.is_null() && v != op.input());
     let observes = |op: &OpView<'_>| match op.verb() {
         "cas" => op.output().is_some() || linearizable::refusal(op).is_some(),
-        f if ADDS.contains(&f) => op.output().is_some_and(|it| !it.is_null() && it != op.input()),
-        f => op.output().is_some() && (asks(f) || f == "acquire"),
+        f if asks(f) || f == "acquire" => op.output().is_some(),
+        f => (ADDS.contains(&f) || matches!(f, "delete" | "remove")) && has_result(op),
     };
     history.by_key().groups().filter(|group| group.key.is_some()).find_map(|group| {
         let reads: Vec<_> = group.ops().filter(observes).filter_map(|op| op.end()).collect();

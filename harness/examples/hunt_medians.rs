@@ -34,7 +34,9 @@ fn main() -> Result<()> {
         bugs::of("raft-kv").filter(|entry| !entry.run_args.contains(&"--workload")).collect();
     let entries: Vec<&Entry> = match &named[..] {
         [] => of_registers,
-        names => names.iter().filter_map(|name| bugs::find(name)).collect(),
+        names => {
+            names.iter().filter_map(|name| bugs::ALL.iter().find(|it| it.name == *name)).collect()
+        }
     };
     for entry in entries {
         let (mut runs, mut seconds) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);

@@ -58,11 +58,6 @@ pub struct Entry {
     pub run_args: &'static [&'static str],
 }
 
-/// Finds the bug called `name`.
-pub fn find(name: &str) -> Option<&'static Entry> {
-    ALL.iter().find(|entry| entry.name == name)
-}
-
 /// Returns the bugs of a target.
 pub fn of(target: &str) -> impl Iterator<Item = &'static Entry> + use<'_> {
     ALL.iter().filter(move |entry| entry.target == target)
@@ -88,7 +83,7 @@ mod tests {
     fn the_table_lists_each_bug_once() {
         for entry in ALL.iter() {
             assert_eq!(entry.bug.entry(), entry);
-            assert_eq!(find(entry.name), Some(entry));
+            assert_eq!(ALL.iter().find(|it| it.name == entry.name), Some(entry));
             let json = serde_json::to_string(&entry.bug).unwrap();
             assert_eq!(
                 json,
@@ -106,6 +101,5 @@ mod tests {
         assert_eq!(of("chunks").count(), 12);
         assert_eq!(of("saga-orders").count(), 9);
         assert_eq!(of("eventual").count(), 7);
-        assert_eq!(find("no-such-bug"), None);
     }
 }

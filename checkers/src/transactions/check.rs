@@ -75,7 +75,10 @@ fn refute(history: &History, options: &Options, stop: &(dyn Fn() -> bool + Sync)
     let keys = KeyRules { sequential: false, linearizable: false, ..options.keys };
     let mut search = Options { keys, if_order_unknown: IfOrderUnknown::Search, ..options.clone() };
     if options.workload != Some(Workload::Register) {
-        return check_until(history, &search, stop);
+        let mut report = check_until(history, &search, stop);
+        search.keys.reads_before_writes = false;
+        doubt_models(&mut report, &search, false, |it| check_until(history, it, stop));
+        return report;
     }
     let rules = Options { if_order_unknown: IfOrderUnknown::Pass, ..options.clone() };
     let mut report = check_until(history, &rules, stop);

@@ -596,17 +596,19 @@ fn the_rule_of_a_promise_does_not_refute_read_uncommitted() {
         0 ok ["w","y",1],["r","x",1],["w","x",2]
         1 ok ["w","x",1],["r","y",1],["w","y",2]
         )"#;
-    let options = Options {
-        models: vec![Model::Serializable],
-        workload: Some(Workload::Register),
-        keys: KeyRules { reads_before_writes: true, ..KeyRules::default() },
-        if_order_unknown: IfOrderUnknown::Refute,
-        everything: true,
-        ..Options::default()
-    };
-    let report = check(&history(text), &options);
-    assert_eq!(report.models["read-committed"], Valid::False);
-    assert_ne!(report.models["read-uncommitted"], Valid::False);
+    for workload in [Workload::Register, Workload::ClosedPredicate] {
+        let options = Options {
+            models: vec![Model::Serializable],
+            workload: Some(workload),
+            keys: KeyRules { reads_before_writes: true, ..KeyRules::default() },
+            if_order_unknown: IfOrderUnknown::Refute,
+            everything: true,
+            ..Options::default()
+        };
+        let report = check(&history(text), &options);
+        assert_eq!(report.models["read-committed"], Valid::False);
+        assert_ne!(report.models["read-uncommitted"], Valid::False);
+    }
 }
 
 #[test]

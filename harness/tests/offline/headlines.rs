@@ -37,7 +37,7 @@ const HEADLINES: &[(&str, u64, &str)] = &[
 #[test]
 fn the_last_line_names_the_finding() {
     for (name, seed, expected) in HEADLINES {
-        let (bug, seed) = (bugs::find(name).unwrap(), seed.to_string());
+        let (bug, seed) = (bugs::ALL.iter().find(|it| it.name == *name).unwrap(), seed.to_string());
         let run = ["sim", bug.target, "--bug", name, "--clients-only", "-q", "-t", "2s", "--seed"];
         let folder = tempfile::tempdir().unwrap();
         let output = quorate(folder.path(), &[&run[..], &[&seed], bug.run_args].concat());

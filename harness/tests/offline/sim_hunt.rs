@@ -196,7 +196,7 @@ const RARE_BUGS: &[(&str, u64)] = &[
 fn each_bug_is_found() {
     let rare = if nightly() || std::env::var_os("CI").is_some() { RARE_BUGS } else { &[] };
     for (bug, within) in BUGS.iter().chain(rare) {
-        let entry = bugs::find(bug).unwrap();
+        let entry = bugs::ALL.iter().find(|it| it.name == *bug).unwrap();
         let workload = entry.run_args.iter().skip_while(|need| **need != "--workload").nth(1);
         let tally = hunt_in(entry.target, &[bug], *within, |options| {
             options.fixed.workload = workload.unwrap_or(&options.fixed.workload);

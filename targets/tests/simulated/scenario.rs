@@ -135,7 +135,7 @@ impl<N: Node, S: Script<N>> Clusters<N, S> {
         args.reject_next()?;
         self.clusters = vec![ScenarioCluster::new("correct", setup.clone())?];
         if let Some(name) = beside {
-            let entry = bugs::find(name).ok_or("unknown bug")?;
+            let entry = bugs::ALL.iter().find(|it| it.name == name).ok_or("unknown bug")?;
             self.clusters.push(ScenarioCluster::new(name, setup.with_bug(entry.bug))?);
         }
         Ok(String::new())

@@ -48,7 +48,11 @@ pub(super) fn check(
     let ends = rounds.filter_map(|(begin, settled)| {
         let end =
             end_of_feed(feed, begin, &counts).filter(|poll| poll.op.invoke.index > settled)?;
-        Some((Some(begin), Some(settled), end))
+        // The node may only have lagged if a reader got further there afterwards.
+        let later = feed.polls.iter().filter(|it| end.op.precedes(&it.op) && end.after < it.after);
+        let mut further = later.filter(|it| it.after < it.last && node(&it.op) == node(&end.op));
+        let lags = open.is_some() && !is_final(&end.op) && further.next().is_some();
+        Some((Some(begin), Some(settled), (lags, end)))
     });
     let ends: Vec<_> = ends.collect();
     let last_final = feed.polls.iter().rfind(|it| is_final(&it.op)).map(|it| it.op.invoke.index);
@@ -65,24 +69,23 @@ pub(super) fn check(
             let first = open?.first_at(last_final.unwrap_or(at).min(at))?;
             (last_poll.is_none() && Some(first).max(newest) < acknowledged).then_some(first)
         };
-        match ends.iter().find(|(begin, settled, _)| last_poll <= begin && acknowledged <= *settled)
-        {
+        let end = ends.iter().find(|it| *last_poll <= it.0 && acknowledged <= it.1);
+        match end.map(|it| &it.2) {
             None if last_poll.is_some() => {}
-            Some((.., poll)) if is_late(poll) => {
-                findings.undecided(|| {
-                    format!(
-                        "the final polls lack event {event}, but an older poll returned it later; \
-                         begin the final polls after all others have ended"
-                    )
-                });
-            }
-            Some((.., poll)) if let Some(at) = may_wait(poll) => findings.undecided(|| {
+            Some((lags, poll)) if *lags || is_late(poll) => findings.undecided(|| {
+                let why = if *lags { "went further" } else { "returned it later" };
+                format!(
+                    "the final polls lack event {event}, but an older reader {why}; begin the \
+                     final polls after all others have ended"
+                )
+            }),
+            Some((_, poll)) if let Some(at) = may_wait(poll) => findings.undecided(|| {
                 format!(
                     "the final polls lack event {event}, but the append at index {at} was still \
                      open; begin the final polls after all appends have ended"
                 )
             }),
-            Some((.., poll)) => findings.add("lost", [*op, poll.op], || {
+            Some((_, poll)) => findings.add("lost", [*op, poll.op], || {
                 format!(
                     "Event {event} was acknowledged, but the feed ends without it.{} In the final \
                      phase, the feed was read from its beginning to its end at position {}.",
@@ -245,15 +248,12 @@ fn end_of_feed<'a>(
     begin: OpIndex,
     counts: impl Fn(&OpView<'_>) -> bool,
 ) -> Option<Poll<'a>> {
-    let (mut reached, mut end) = (0, None::<Poll<'a>>);
+    let (mut reached, mut end) = (0, None);
     for poll in feed.polls.iter().filter(|poll| poll.op.invoke.index > begin) {
         if poll.after <= reached && reached < poll.last {
             (reached, end) = (poll.last, None);
         } else if poll.after == reached && counts(&poll.op) {
             end = Some(*poll);
-        } else if reached < poll.after && poll.after < poll.last {
-            // The node has only lagged.
-            end.take_if(|it| it.op.precedes(&poll.op) && node(&it.op) == node(&poll.op));
         }
     }
     end

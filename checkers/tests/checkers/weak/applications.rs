@@ -165,8 +165,6 @@ fn end_by_definition(history: &History) -> Valid {
         while passes(&poll, read + 1) {
             (read, end) = (read + 1, None);
         }
-        let goes_on = after(&poll) > read && passes(&poll, after(&poll) + 1);
-        end.take_if(|it| goes_on && is_before(it, &poll) && it.invoke.node() == poll.invoke.node());
     }
     let reached = |views: &Vec<OpView<'_>>| {
         views.iter().map(|view| numbers(view.output().unwrap())[0]).max().unwrap()
@@ -191,7 +189,12 @@ fn end_by_definition(history: &History) -> Valid {
         if let Some(end) = end.filter(|_| is_missing) {
             // A long poll may have found the event after the last final poll had missed it.
             let mut finds = done(history, "poll").into_iter().filter(|poll| has_it(*poll));
-            is_violated |= finds.all(|poll| is_before(&poll, &end));
+            // The node may have lagged, if a reader got further there afterwards.
+            let has_lagged = all.iter().filter(|it| is_before(&end, it)).any(|it| {
+                let is_further = after(it) > after(&end) && passes(it, after(it) + 1);
+                is_further && it.invoke.node() == end.invoke.node()
+            });
+            is_violated |= finds.all(|poll| is_before(&poll, &end)) && !has_lagged;
             is_open = true;
         }
         is_open |= !done(history, "poll").into_iter().any(has_it);
