@@ -108,6 +108,11 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
     })
 }
 
+/// Returns the event [`FINAL_PHASE`], unless the final phase is [`unfinished`].
+pub(crate) fn mark(history: &History) -> Option<OpIndex> {
+    Some(nemesis_events(history, FINAL_PHASE).find(|_| unfinished(history).is_none())?.index)
+}
+
 /// Like [`begin`], for the final reads. Outside a run, ordinary reads may go on after the healing,
 /// or none may follow it, so the field `final?` has precedence.
 pub(crate) fn begin_of_reads(history: &History) -> Option<EventView<'_>> {

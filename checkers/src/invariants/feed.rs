@@ -60,9 +60,7 @@ pub fn check(history: &History) -> CheckerReport {
     findings.need_keys(&history.ops(), &["append"]);
     findings.need_empty_start(history);
     let (begin, mut polls) = (final_phase::complete(history), 0);
-    let final_phase = begin.map(|event| event.index);
-    let mark = begin.and(final_phase::begin(history)).filter(|it| it.f().as_str() == FINAL_PHASE);
-    let mark = mark.map(|event| event.index);
+    let (final_phase, mark) = (begin.map(|event| event.index), final_phase::mark(history));
     let open = begin.filter(|_| !history.is_run()).map(|_| deliveries::OpenAppends::of(history));
     let count = |findings: &Findings| findings.figures.found.values().sum::<u64>();
     for group in history.by_key().groups() {

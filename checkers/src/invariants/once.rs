@@ -16,9 +16,9 @@
 //! Effects may come late, so only the final phase of a run, which waits for them, shows a loss. See
 //! Helland, *Idempotence Is Not a Medical Condition*, 2012. The check takes linear time.
 
-use crate::final_phase::{self, FINAL_PHASE, KeyPhase, final_replicas, key_text, node, replica};
+use crate::final_phase::{self, KeyPhase, final_replicas, key_text, node, replica};
 use crate::findings::{Findings, when};
-use crate::history::{EventType, EventView, History, KeyGroup, OpView};
+use crate::history::{EventType, EventView, History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 
@@ -32,7 +32,7 @@ pub fn check(history: &History) -> CheckerReport {
     if *history.initial() != Value::Int(0) {
         findings.need_empty_start(history);
     }
-    let begin = final_phase::complete(history);
+    let (begin, mark) = (final_phase::complete(history), final_phase::mark(history));
     let mut repeated = 0;
     let has_keys = history.ops().any(|op| op.key().is_some());
     for group in history.by_key().groups() {
@@ -56,7 +56,7 @@ pub fn check(history: &History) -> CheckerReport {
             }
         }
         request.check_at_most_once(&counts, &mut findings);
-        request.check_at_least_once(&group, &counts, begin, &mut findings);
+        request.check_at_least_once(&group, &counts, (begin, mark), &mut findings);
         // Two effects have two answers, which is not worth a second report.
         if counts.iter().all(|(_, count)| *count < 2) {
             request.check_answers(&mut findings);
@@ -95,7 +95,7 @@ impl<'a> Request<'a> {
         &self,
         group: &KeyGroup<'_>,
         counts: &[(OpView<'a>, i64)],
-        begin: Option<EventView<'_>>,
+        (begin, mark): (Option<EventView<'_>>, Option<OpIndex>),
         findings: &mut Findings,
     ) {
         let key = key_text(self.key);
@@ -114,7 +114,6 @@ impl<'a> Request<'a> {
         };
         // Of reads that overlap, any may have been the last.
         if counts.iter().any(|(other, count)| *count > 0 && !other.precedes(read)) {
-            let mark = begin.filter(|it| it.f().as_str() == FINAL_PHASE).map(|it| it.index);
             for (place, at) in final_replicas(group, "effects", [last.end(), last.end(), mark]) {
                 let mut own = counts.iter().filter(|it| replica(&it.0) == place);
                 let latest = own.clone().next_back().filter(|it| last.precedes(&it.0));

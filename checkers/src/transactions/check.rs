@@ -377,6 +377,7 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
         return CheckerReport::unknown(why.into());
     };
     order.why = Some(first.explanation.clone());
+    doubt_models(&mut order, &options, false, |it| check_until(history, it, stop));
     order.models.insert(Model::SessionCausal.name().into(), Valid::False);
     order
 }

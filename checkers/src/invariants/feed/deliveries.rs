@@ -48,8 +48,8 @@ pub(super) fn check(
     let ends = rounds.filter_map(|(begin, settled)| {
         let end =
             end_of_feed(feed, begin, &counts).filter(|poll| poll.op.invoke.index > settled)?;
-        // The node may only have lagged if a reader got further there afterwards.
-        let later = feed.polls.iter().filter(|it| end.op.precedes(&it.op) && end.after < it.after);
+        // The node may only have lagged if a reader got further there, unless that was earlier.
+        let later = feed.polls.iter().filter(|it| !it.op.precedes(&end.op) && end.after < it.after);
         let mut further = later.filter(|it| it.after < it.last && node(&it.op) == node(&end.op));
         let lags = open.is_some() && !is_final(&end.op) && further.next().is_some();
         Some((Some(begin), Some(settled), (lags, end)))

@@ -189,11 +189,12 @@ fn end_by_definition(history: &History) -> Valid {
         if let Some(end) = end.filter(|_| is_missing) {
             // A long poll may have found the event after the last final poll had missed it.
             let mut finds = done(history, "poll").into_iter().filter(|poll| has_it(*poll));
-            // The node may have lagged, if a reader got further there afterwards.
-            let has_lagged = all.iter().filter(|it| is_before(&end, it)).any(|it| {
-                let is_further = after(it) > after(&end) && passes(it, after(it) + 1);
-                is_further && it.invoke.node() == end.invoke.node()
-            });
+            // The node may have lagged, if a reader got further there meanwhile or later.
+            let has_lagged =
+                done(history, "poll").iter().filter(|it| !is_before(it, &end)).any(|it| {
+                    let is_further = after(it) > after(&end) && passes(it, after(it) + 1);
+                    is_further && it.invoke.node() == end.invoke.node()
+                });
             is_violated |= finds.all(|poll| is_before(&poll, &end)) && !has_lagged;
             is_open = true;
         }
