@@ -109,11 +109,10 @@ pub(super) fn start(
     world.nodes = NodeKind::External(deployment.clone());
     world.links = deployment.links().cloned();
     let (exits, mut exit_events) = mpsc::unbounded_channel();
-    let invocation = workload.probe();
+    let (launch, invocation) = (deployment.clone(), workload.probe());
     let request = workload.encode(&invocation, Session { client: 0, seq: 0 });
     let probe = Operation { node: members[0], process: 0, invocation, request, renews: false };
     let factory = ClientFactory { run_keys: keys.clone(), workload: plan.workload.clone(), probe };
-    let launch = deployment.clone();
     let (cluster, clients, exit_events) = world.launch(async move {
         let cluster = if launch.file().starts_nodes() || launch.fleet().is_some() {
             Some(Cluster::launch(Arc::new(launch.clone()), exits).await?)
