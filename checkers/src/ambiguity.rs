@@ -18,6 +18,7 @@ const KEYS: &str = "Reads or takes have arguments, but no operation has a key, s
 const OBJECTS: &str = "Results have Java objects or shortened lists, whose text `#object[...]`, \
                        `#<...>` or `...` does not show which are equal. Record their contents as \
                        plain values";
+const SELECTS: [&str; 3] = ["contains", "delete", "remove"];
 const BATCHES: &str = "A list may be a batch. Record an operation for each of its items";
 /// The reason for [`History::without_open_clears`].
 pub const CLEARS: &str = "A transaction without a result writes null, and the history may be right \
@@ -141,8 +142,7 @@ fn wrapped_values(history: &History) -> Option<String> {
     ))
 }
 
-/// Checks whether an item of an added list was found or removed by itself, and no such list; or
-/// whether the same holds for removed lists and added items.
+/// Checks whether an item of a list in an argument occurs by itself, and no such list was found.
 fn may_have_batches(history: &History) -> bool {
     let arguments = |verbs: &'static [&str]| {
         let ops = history.ops().filter(|op| !op.lacks_invocation());
@@ -152,25 +152,26 @@ fn may_have_batches(history: &History) -> bool {
             steps.filter(|(f, key, _)| verbs.contains(f) && (*f != "insert" || key.is_none()));
         steps.map(|it| it.2)
     };
-    let is_split = |verbs, items: &mut dyn Iterator<Item = &Value>| {
+    let is_split = |verbs, found: &mut dyn Iterator<Item = &Value>| {
         let lists: BTreeSet<_> = arguments(verbs).filter_map(Value::as_items).collect();
-        let items: BTreeSet<_> = items.take_while(|_| !lists.is_empty()).collect();
-        !items.iter().filter_map(|it| it.as_items()).any(|list| lists.contains(list))
-            && lists.iter().copied().flatten().any(|it| items.contains(it))
+        let found: BTreeSet<_> = found.take_while(|_| !lists.is_empty()).collect();
+        let items: BTreeSet<_> = lists.iter().copied().flatten().collect();
+        let mut given =
+            arguments(&ADDS).chain(arguments(&SELECTS)).take_while(|_| !items.is_empty());
+        !found.iter().filter_map(|it| it.as_items()).any(|list| lists.contains(list))
+            && (found.iter().any(|it| items.contains(*it)) || given.any(|it| items.contains(it)))
     };
     let results = history.ops().filter_map(|op| match (op.verb(), op.output()?) {
         ("read" | "drain", result) => result.as_items(),
-        ("contains", _) if linearizable::success(&op)? => Some(from_ref(op.input())),
         (f, result) => (ASKS.contains(&f) && !result.is_null()).then_some(from_ref(result)),
     });
-    let lists = history.ops().filter(|op| !ASKS.contains(&op.verb())).flat_map(found);
-    let results = results.chain(lists.filter_map(Value::as_items)).flatten();
-    let removed = arguments(&["delete", "remove"]).filter(|it| it.as_items().is_none());
+    let lists = || history.ops().filter(|op| !ASKS.contains(&op.verb())).flat_map(found);
+    let results = || results.clone().chain(lists().filter_map(Value::as_items)).flatten();
     // Writes of single values with reads of lists are rows.
     let written: BTreeSet<_> = arguments(&["write"]).collect();
     let rows = history.ops().flat_map(found).filter(|it| !written.contains(it));
-    is_split(&ADDS, &mut results.chain(removed))
-        || is_split(&["contains", "delete", "remove"], &mut arguments(&ADDS))
+    is_split(&ADDS, &mut results())
+        || is_split(&SELECTS, &mut results())
         || written.iter().any(|it| !it.is_null() && it.as_items().is_none())
             && is_split(&["write"], &mut rows.filter_map(Value::as_items).flatten())
         || is_split(&["send"], &mut polled_values(history))

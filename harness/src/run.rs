@@ -32,13 +32,14 @@ use disk::FolderLock;
 use interpreter::Interpreter;
 use quorate_checkers::history::History;
 use quorate_checkers::verdict::Verdict;
-use quorate_targets::node::{NodeId, Status};
+use quorate_targets::node::Status;
 use quorate_workloads::registry;
 use quorate_workloads::workload::Workload;
 use recorder::Recorder;
 use results::{Began, file};
 use status_log::StatusLog;
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -163,7 +164,7 @@ impl Run {
                 "no cluster to start".into()
             });
             interpreter.drive(&mut |state, recorder| {
-                let leader = describe_leader(&state.statuses);
+                let leader = describe_leader(&state.statuses).map(|it| format!("leader {it}"));
                 let details: Vec<String> = leader.into_iter().chain(recorder.describe()).collect();
                 progress.update(&target, recorder.counts, &details.join("  "));
                 log.write(state)?;
@@ -175,11 +176,8 @@ impl Run {
     }
 }
 
-/// Describes the current leader and its term, if there is a leader.
-fn describe_leader(statuses: &BTreeMap<NodeId, Status>) -> Option<String> {
-    let leader = world::leader(statuses)?;
-    Some(match statuses.get(&leader)?.term {
-        0 => format!("leader {leader}"),
-        term => format!("leader {leader} (term {term})"),
-    })
+/// Names the leader and its term, if there is a leader.
+pub(crate) fn describe_leader(statuses: &BTreeMap<impl Display, Status>) -> Option<String> {
+    let (node, Status { term, .. }) = world::leader(statuses)?;
+    Some(if *term == 0 { node.to_string() } else { format!("{node} (term {term})") })
 }

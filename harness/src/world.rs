@@ -226,16 +226,16 @@ pub fn open(
 }
 
 /// Returns the current leader: if several nodes claim to lead, the one with the highest term.
-pub fn leader(statuses: &BTreeMap<NodeId, Status>) -> Option<NodeId> {
+pub fn leader<N>(statuses: &BTreeMap<N, Status>) -> Option<(&N, &Status)> {
     let leaders = statuses.iter().filter(|(_, status)| status.role == "leader");
-    leaders.max_by_key(|(_, status)| status.term).map(|(node, _)| *node)
+    leaders.max_by_key(|(_, status)| status.term)
 }
 
 /// Returns the node that is hit by faults aimed at the leader. In a store without leaders, this is
 /// a node that currently coordinates something, such as a transaction.
 fn leader_or_coordinator(statuses: &BTreeMap<NodeId, Status>) -> Option<NodeId> {
     let mut busy = statuses.iter().filter(|(node, status)| status.leader == Some(**node));
-    leader(statuses).or_else(|| busy.next().map(|(node, _)| *node))
+    leader(statuses).or_else(|| busy.next()).map(|(node, _)| *node)
 }
 
 #[cfg(test)]
@@ -244,20 +244,17 @@ mod tests {
 
     #[test]
     fn the_leader_with_the_highest_term_counts() {
-        let statuses = |of: &[(u16, &str, u64)]| {
-            of.iter()
-                .map(|(id, role, term)| {
-                    let status = Status { role: (*role).into(), term: *term, ..Status::default() };
-                    (NodeId(*id), status)
-                })
-                .collect()
+        let statuses = |of: &[(&str, u64)]| {
+            let status =
+                |&(role, term): &(&str, _)| Status { role: role.into(), term, ..Status::default() };
+            (1..9).map(NodeId).zip(of.iter().map(status)).collect::<BTreeMap<_, _>>()
         };
         assert_eq!(leader(&statuses(&[])), None);
-        assert_eq!(leader(&statuses(&[(1, "follower", 9), (2, "candidate", 9)])), None);
-        let deposed = statuses(&[(1, "leader", 3), (2, "leader", 4), (3, "follower", 5)]);
-        assert_eq!(leader(&deposed), Some(NodeId(2)));
+        assert_eq!(leader(&statuses(&[("follower", 9), ("candidate", 9)])), None);
+        let deposed = statuses(&[("leader", 3), ("leader", 4), ("follower", 5)]);
+        assert_eq!(leader(&deposed), deposed.get_key_value(&NodeId(2)));
         assert_eq!(leader_or_coordinator(&deposed), Some(NodeId(2)));
-        let mut equals = statuses(&[(1, "shard", 0), (2, "shard", 0)]);
+        let mut equals = statuses(&[("shard", 0), ("shard", 0)]);
         assert_eq!(leader_or_coordinator(&equals), None);
         equals.get_mut(&NodeId(2)).unwrap().leader = Some(NodeId(2));
         assert_eq!((leader(&equals), leader_or_coordinator(&equals)), (None, Some(NodeId(2))));

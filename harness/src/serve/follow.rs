@@ -7,6 +7,7 @@ use crate::checking::live_check::LiveCheck;
 use crate::plan::Plan;
 use crate::plan::nemesis::windows::ActiveFaults;
 use crate::report::StatusLine;
+use crate::run::describe_leader;
 use crate::run::results::{StoredVerdict, file};
 use crate::text;
 use quorate_checkers::history::{Event, EventType, Process, jsonl};
@@ -150,7 +151,8 @@ impl Follower {
         self.state.going = verdict.is_none();
         let verdict = verdict.or_else(|| self.watch.as_ref().map(LiveCheck::describe));
         self.state.verdict = verdict.unwrap_or_else(|| "known at the end of the run".into());
-        self.state.leader = leader(&self.folder).unwrap_or_default();
+        let last: Option<StatusLine> = stored::last_line(&self.folder, file::STATUS);
+        self.state.leader = last.and_then(|it| describe_leader(&it.nodes)).unwrap_or_default();
         self.state.faults = self.faults.kinds();
         self.update_recent();
         self.state.clone()
@@ -220,14 +222,6 @@ fn conclusion(folder: &Path) -> Option<String> {
         Valid::False => format!("INVALID: {}", verdict.anomaly_types.join(", ")),
         other => text::verdict(other).to_uppercase(),
     })
-}
-
-/// Returns the leader of the highest term, according to the last line of `status.jsonl`.
-fn leader(folder: &Path) -> Option<String> {
-    let last: StatusLine = stored::last_line(folder, file::STATUS)?;
-    let leaders = last.nodes.iter().filter(|(_, status)| status.role == "leader");
-    let (node, status) = leaders.max_by_key(|(_, status)| status.term)?;
-    Some(format!("{node} (term {})", status.term))
 }
 
 #[cfg(test)]

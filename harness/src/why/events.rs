@@ -54,7 +54,7 @@ fn fault(trial: &Trial, window: &Window, announced: &[EventView<'_>], end: u64) 
     }
     let changes = trial.role_changes.iter().take_while(|change| change.time.0 < installed);
     let statuses = changes.map(|change| (change.node, change.status.clone())).collect();
-    if let Some(leader) = world::leader(&statuses) {
+    if let Some((leader, _)) = world::leader(&statuses) {
         text = format!("{text}; the latest leader is {leader}");
     }
     // A simulation that stops ends all windows, but heals nothing.

@@ -48,11 +48,7 @@ pub(super) fn check(
     let ends = rounds.filter_map(|(begin, settled)| {
         let end =
             end_of_feed(feed, begin, &counts).filter(|poll| poll.op.invoke.index > settled)?;
-        // The node may only have lagged if a reader got further there, unless that was earlier.
-        let later = feed.polls.iter().filter(|it| !it.op.precedes(&end.op) && end.after < it.after);
-        let mut further = later.filter(|it| it.after < it.last && node(&it.op) == node(&end.op));
-        let lags = open.is_some() && !is_final(&end.op) && further.next().is_some();
-        Some((Some(begin), Some(settled), (lags, end)))
+        Some((Some(begin), Some(settled), (open.and_then(|_| sign_of_lag(feed, &end)), end)))
     });
     let ends: Vec<_> = ends.collect();
     let last_final = feed.polls.iter().rfind(|it| is_final(&it.op)).map(|it| it.op.invoke.index);
@@ -72,11 +68,12 @@ pub(super) fn check(
         let end = ends.iter().find(|it| *last_poll <= it.0 && acknowledged <= it.1);
         match end.map(|it| &it.2) {
             None if last_poll.is_some() => {}
-            Some((lags, poll)) if *lags || is_late(poll) => findings.undecided(|| {
-                let why = if *lags { "went further" } else { "returned it later" };
+            Some((lag, poll)) if lag.is_some() || is_late(poll) => findings.undecided(|| {
+                let later = |at| format!("the read at index {at} shows that their node had lagged");
+                let why = lag.map_or("an older reader returned it later".to_owned(), later);
                 format!(
-                    "the final polls lack event {event}, but an older reader {why}; begin the \
-                     final polls after all others have ended"
+                    "the final polls lack event {event}, but {why}; begin the final polls after \
+                     all other reads have ended"
                 )
             }),
             Some((_, poll)) if let Some(at) = may_wait(poll) => findings.undecided(|| {
@@ -101,6 +98,21 @@ pub(super) fn check(
             }),
         }
     }
+}
+
+/// Finds a read that shows that the node of the poll `end` had only lagged: it reached an event
+/// that this poll lacks. Without the field `final?`, a view or any further position counts, too.
+fn sign_of_lag(feed: &Feed<'_>, end: &Poll<'_>) -> Option<OpIndex> {
+    let is_old = |it: &Append<'_>| it.op.output().is_some() && it.op.precedes(&end.op);
+    let mut beyond = feed.sightings.iter().filter(|it| it.position > end.after);
+    let next = beyond.find(|it| feed.append(it.event).is_some_and(is_old)).map(|it| it.position);
+    let has_next = |after, last| next.is_some_and(|next| after < next && next <= last);
+    let is_further =
+        |it: &Poll<'_>| !is_final(&end.op) && end.after < it.after && it.after < it.last;
+    let polls = feed.polls.iter().filter(|it| has_next(it.after, it.last) || is_further(it));
+    let views = feed.views.iter().filter(|it| !is_final(&end.op) && has_next(0, it.position));
+    let mut reads = polls.map(|it| it.op).chain(views.map(|it| it.op));
+    Some(reads.find(|op| !op.precedes(&end.op) && node(op) == node(&end.op))?.invoke.index)
 }
 
 /// Notes a poll after `begin` that found nothing before the newest event that was acknowledged and

@@ -189,13 +189,7 @@ fn end_by_definition(history: &History) -> Valid {
         if let Some(end) = end.filter(|_| is_missing) {
             // A long poll may have found the event after the last final poll had missed it.
             let mut finds = done(history, "poll").into_iter().filter(|poll| has_it(*poll));
-            // The node may have lagged, if a reader got further there meanwhile or later.
-            let has_lagged =
-                done(history, "poll").iter().filter(|it| !is_before(it, &end)).any(|it| {
-                    let is_further = after(it) > after(&end) && passes(it, after(it) + 1);
-                    is_further && it.invoke.node() == end.invoke.node()
-                });
-            is_violated |= finds.all(|poll| is_before(&poll, &end)) && !has_lagged;
+            is_violated |= finds.all(|poll| is_before(&poll, &end)) && !has_lagged(history, &end);
             is_open = true;
         }
         is_open |= !done(history, "poll").into_iter().any(has_it);
@@ -203,6 +197,27 @@ fn end_by_definition(history: &History) -> Valid {
             viewed.is_some() && viewed < field(op.output().unwrap(), "position").max(Some(newest));
     }
     verdict(is_violated, is_open)
+}
+
+/// Checks whether a reader at the node of the poll `end` got further, meanwhile or later.
+fn has_lagged(history: &History, end: &OpView<'_>) -> bool {
+    let polled: Vec<Vec<i64>> = done(history, "poll").iter().flat_map(entries).collect();
+    let old = done(history, "append").into_iter().filter(|op| is_before(op, end));
+    let positions = old.flat_map(|op| {
+        let seen = polled.iter().filter(move |it| it[1] == event(&op)).map(|it| it[0]);
+        seen.chain(field(op.output().unwrap(), "position"))
+    });
+    let next = positions.filter(|at| *at > after(end)).min();
+    let is_further = |op: &OpView<'_>| match op.f().as_str() {
+        "view" => next.is_some_and(|at| at <= numbers(op.output().unwrap())[0]),
+        _ => {
+            after(op) > after(end) && passes(op, after(op) + 1)
+                || next.is_some_and(|at| passes(op, at))
+        }
+    };
+    let reads = [done(history, "poll"), done(history, "view")].concat();
+    let mut reads = reads.iter().filter(|op| op.invoke.node() == end.invoke.node());
+    reads.any(|op| !is_before(op, end) && is_further(op))
 }
 
 /// Checks whether the final polls of a node ended before the `newest` event: one was empty and no
