@@ -107,7 +107,8 @@ fn words(value: &Value) -> Vec<String> {
 }
 
 /// Names a result that wraps a stored value as drivers do, such as `{"v":1}` or `"b'1'"`. That
-/// needs a second such result, and no value that was found as it was stored.
+/// needs a second such result, and no value that was found as it was stored. Of appended texts,
+/// two must be found in a row, because the database may put separators between them.
 fn wrapped_values(history: &History) -> Option<String> {
     let steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
     let stores = steps.filter(|it| ADDS.contains(&it.0) || matches!(it.0, "w" | "write" | "send"));
@@ -116,30 +117,31 @@ fn wrapped_values(history: &History) -> Option<String> {
     let stored: BTreeSet<_> = stored.filter(|it| !it.is_null()).collect();
     let may_list = !history.names().contains("cas") && !is_log(history);
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
+    let strip = has_appends.then(|| linearizable::strip_any(stored.iter().copied()));
     for result in history.ops().flat_map(found).chain(polled_values(history)) {
         let own = result.as_items().filter(|_| may_list).unwrap_or(from_ref(result));
-        let is_joined = has_appends && result.as_str().is_some();
-        if is_joined || own.iter().chain([result]).any(|it| stored.contains(it)) {
+        let is_stored = own.iter().chain([result]).any(|it| stored.contains(it));
+        let text = strip.as_ref().zip(result.as_str());
+        if text.map_or(is_stored, |(strip, text)| strip(text).and_then(strip).is_some()) {
             return None;
         }
         // A number and its text are different values, and a note says so.
         let is_numeral = |text: &str| text.parse::<f64>().is_ok();
         let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
-        items.extend(own.iter().filter(|it| !is_plain(it)));
+        items.extend(own.iter().filter(|it| !is_stored && !is_plain(it)));
     }
     // A driver wraps all results, so a sample is enough.
     let sample = items.iter().step_by(items.len().checked_sub(2)? / 20 + 1);
-    let stored: BTreeMap<_, _> = stored.into_iter().map(|it| (words(it), it)).collect();
+    let stored: BTreeMap<_, _> = stored.iter().map(|it| (words(it), *it)).collect();
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
     let mut wrapped = sample.filter_map(|&item| {
         let all = words(item);
         lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| Some((item, *stored.get(it)?)))
     });
     let (item, value) = wrapped.nth(1)?;
-    Some(format!(
-        "No value was found as it was stored, but {item} may mean {value}. Decode texts, and \
-         record the values of the rows"
-    ))
+    let is_joined = has_appends && item.as_str().is_some();
+    let what = if is_joined { "each append with its separator" } else { "the values of the rows" };
+    Some(format!("Nobody stored {item}, but it may mean {value}. Decode texts, and record {what}"))
 }
 
 /// Checks whether an item of a list in an argument occurs by itself, and no such list was found.

@@ -60,7 +60,7 @@ pub use report::check;
 pub(crate) use returns::{Returns, returns};
 pub use search::{Alternative, Failure, LinearizedCall};
 pub use staleness::{Staleness, staleness};
-pub(crate) use strings::{ends_with_any, last_pieces};
+pub(crate) use strings::{last_pieces, strip_any};
 pub use undeclared::undeclared;
 pub use variant::{Deadlines, Variant};
 

@@ -2,7 +2,7 @@
 //! recorded as `ok`, default values that mean a missing key, and deletes that found nothing.
 
 use super::{ADDS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
-use crate::linearizable::{Returns, ends_with_any, last_pieces, refusal, returns, success};
+use crate::linearizable::{Returns, last_pieces, refusal, returns, strip_any, success};
 use crate::transactions::steps;
 use crate::value::Value;
 use std::cell::LazyCell;
@@ -244,10 +244,9 @@ impl History {
             |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_str).is_some();
         let has_texts = self.names().contains("append") && self.ops().any(is_text);
         let arguments = self.ops().map(|op| op.input()).chain([self.initial()]);
-        let ends_with_piece = LazyCell::new(|| ends_with_any(arguments));
-        let is_contents = move |text: &str| {
-            text.is_empty() || ends_with_piece(text) || ends_with_piece(text.trim_end())
-        };
+        let strip = LazyCell::new(|| strip_any(arguments));
+        let is_contents =
+            move |it: &str| it.is_empty() || strip(it).or(strip(it.trim_end())).is_some();
         move |op| match op.verb() {
             "append" => {
                 let result = op.output().filter(|it| has_texts && *it != op.input() && !it.is_ok());

@@ -50,10 +50,10 @@ pub(super) fn with_results(
 ) -> Result<KeyReport, Unknown> {
     let added = context.group.ops().map(|op| op.input());
     let last = added.map(|added| added.as_list().and_then(<[Value]>::last).unwrap_or(added));
-    let ends_with_piece = LazyCell::new(|| super::ends_with_any(last));
+    let strip = LazyCell::new(|| super::strip_any(last));
     let is_contents = |result: &Value| match result.as_str() {
         _ if result.is_ok() => false,
-        Some(text) => ends_with_piece(text),
+        Some(text) => strip(text).is_some(),
         None => matches!(result.as_list(), Some([_, ..])),
     };
     let returns_contents = |op: &OpView<'_>| {

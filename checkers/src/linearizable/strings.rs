@@ -68,13 +68,15 @@ pub(crate) fn last_pieces(group: &KeyGroup<'_>) -> Option<Value> {
     Pieces::of(group)?.split(last)
 }
 
-/// Returns a test whether a text ends with one of these pieces.
-pub(crate) fn ends_with_any<'a>(pieces: impl Iterator<Item = &'a Value>) -> impl Fn(&str) -> bool {
+/// Returns a function that removes the longest of these pieces with which a text ends.
+pub(crate) fn strip_any<'a>(
+    pieces: impl Iterator<Item = &'a Value>,
+) -> impl Fn(&str) -> Option<&str> {
     let pieces: BTreeSet<&str> = pieces.filter_map(Value::as_str).collect();
     let lengths: BTreeSet<usize> = pieces.iter().map(|piece| piece.len()).collect();
     move |text| {
-        let mut ends = lengths.range(1..).filter_map(|it| text.get(text.len().checked_sub(*it)?..));
-        ends.any(|end| pieces.contains(end))
+        let mut cuts = lengths.range(1..).rev().filter_map(|it| text.len().checked_sub(*it));
+        cuts.find_map(|at| text.get(..at).filter(|_| pieces.contains(&text[at..])))
     }
 }
 

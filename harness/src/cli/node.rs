@@ -83,6 +83,7 @@ pub fn main(args: Args) -> Result<ExitCode> {
         members if members.is_empty() => options.peers.keys().copied().chain([args.id]).collect(),
         members => members,
     };
+    options.members.sort_unstable();
     options.client_listen = args.listen;
     options.peer_listen = args.peer_listen;
     options.remote = args.remote;

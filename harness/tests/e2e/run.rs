@@ -241,3 +241,17 @@ fn a_node_can_be_started_by_hand() {
     child.kill().unwrap();
     child.wait().unwrap();
 }
+
+#[test]
+fn a_node_started_by_hand_may_have_any_place_among_its_peers() {
+    let bench = Bench::new();
+    let peers = [1, 3, 4, 5].map(|number| format!("--peer=n{number}=127.0.0.1:{number}"));
+    let mut arguments = vec!["node", "saga-orders", "--id", "n2", "--data", "data"];
+    arguments.extend(peers.iter().map(String::as_str));
+    let mut child = bench.spawn(&arguments);
+    let mut line = String::new();
+    BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert!(line.contains("client"), "{line}");
+}

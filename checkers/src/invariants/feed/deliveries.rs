@@ -55,11 +55,8 @@ pub(super) fn check(
     let polled = feed.appends.iter().filter(|it| it.last_poll.is_some());
     let newest = polled.map(|it| it.op.invoke.index).max();
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
-    for Append { op, event, last_poll, last_return, .. } in feed.appends.iter().filter(is_due) {
+    for Append { op, event, last_poll, .. } in feed.appends.iter().filter(is_due) {
         let acknowledged = op.end();
-        let is_late = |poll: &Poll<'_>| {
-            (open.is_some() || is_final(&poll.op)) && *last_return > Some(poll.op.invoke.index)
-        };
         let may_wait = |poll: &Poll<'_>| {
             let at = poll.op.invoke.index;
             let first = open?.first_at(last_final.unwrap_or(at).min(at))?;
@@ -68,12 +65,10 @@ pub(super) fn check(
         let end = ends.iter().find(|it| *last_poll <= it.0 && acknowledged <= it.1);
         match end.map(|it| &it.2) {
             None if last_poll.is_some() => {}
-            Some((lag, poll)) if lag.is_some() || is_late(poll) => findings.undecided(|| {
-                let later = |at| format!("the read at index {at} shows that their node had lagged");
-                let why = lag.map_or("an older reader returned it later".to_owned(), later);
+            Some((Some(at), _)) => findings.undecided(|| {
                 format!(
-                    "the final polls lack event {event}, but {why}; begin the final polls after \
-                     all other reads have ended"
+                    "the final polls lack event {event}, but may only have lagged behind the read \
+                     at index {at}; begin them after all other reads have ended"
                 )
             }),
             Some((_, poll)) if let Some(at) = may_wait(poll) => findings.undecided(|| {
@@ -100,19 +95,17 @@ pub(super) fn check(
     }
 }
 
-/// Finds a read that shows that the node of the poll `end` had only lagged: it reached an event
-/// that this poll lacks. Without the field `final?`, a view or any further position counts, too.
+/// Finds a read that shows that the poll `end` may only have lagged. It did not end earlier, and
+/// returned an older event beyond it. Without the field `final?`, any progress at its node counts.
 fn sign_of_lag(feed: &Feed<'_>, end: &Poll<'_>) -> Option<OpIndex> {
     let is_old = |it: &Append<'_>| it.op.output().is_some() && it.op.precedes(&end.op);
-    let mut beyond = feed.sightings.iter().filter(|it| it.position > end.after);
-    let next = beyond.find(|it| feed.append(it.event).is_some_and(is_old)).map(|it| it.position);
-    let has_next = |after, last| next.is_some_and(|next| after < next && next <= last);
-    let is_further =
-        |it: &Poll<'_>| !is_final(&end.op) && end.after < it.after && it.after < it.last;
-    let polls = feed.polls.iter().filter(|it| has_next(it.after, it.last) || is_further(it));
-    let views = feed.views.iter().filter(|it| !is_final(&end.op) && has_next(0, it.position));
-    let mut reads = polls.map(|it| it.op).chain(views.map(|it| it.op));
-    Some(reads.find(|op| !op.precedes(&end.op) && node(op) == node(&end.op))?.invoke.index)
+    let beyond = feed.sightings.iter().filter(|it| it.is_polled && it.position > end.after);
+    let finds = beyond.filter(|it| feed.append(it.event).is_some_and(is_old)).map(|it| it.op);
+    let polls = feed.polls.iter().filter(|it| end.after < it.after && it.after < it.last);
+    let views = feed.views.iter().filter(|it| end.after < it.position);
+    let further = polls.map(|it| it.op).chain(views.map(|it| it.op));
+    let further = further.filter(|op| !is_final(&end.op) && node(op) == node(&end.op));
+    Some(finds.chain(further).find(|op| !op.precedes(&end.op))?.invoke.index)
 }
 
 /// Notes a poll after `begin` that found nothing before the newest event that was acknowledged and

@@ -71,8 +71,6 @@ pub(super) struct Append<'a> {
     pub(super) version: Option<i64>,
     /// The beginning of the last poll that returned the event.
     pub(super) last_poll: Option<OpIndex>,
-    /// The latest end of such a poll.
-    pub(super) last_return: Option<OpIndex>,
 }
 
 /// A value that does not have the expected form.
@@ -122,7 +120,6 @@ impl<'a> Feed<'a> {
             if let Some(number) = feed.numbers.get(&seen.event) {
                 let append = &mut feed.appends[*number];
                 append.last_poll = append.last_poll.max(Some(seen.op.invoke.index));
-                append.last_return = append.last_return.max(seen.op.end());
             }
         }
         Ok(feed)
@@ -145,8 +142,7 @@ impl<'a> Feed<'a> {
         }
         let implied = op.output().and(expected).map(|expected| expected.saturating_add(1));
         let version = optional(result.get("version"))?.or(implied);
-        let (last_poll, last_return) = (None, None);
-        self.appends.push(Append { op, event, stream, expected, version, last_poll, last_return });
+        self.appends.push(Append { op, event, stream, expected, version, last_poll: None });
         let Some(position) = optional(result.get("position"))? else { return Ok(()) };
         self.add_sighting(Sighting { op, is_polled: false, position, event, version })
     }

@@ -199,25 +199,18 @@ fn end_by_definition(history: &History) -> Valid {
     verdict(is_violated, is_open)
 }
 
-/// Checks whether a reader at the node of the poll `end` got further, meanwhile or later.
+/// Checks whether another reader got further than the poll `end`, meanwhile or later: at its node,
+/// or anywhere with an event that had been acknowledged.
 fn has_lagged(history: &History, end: &OpView<'_>) -> bool {
-    let polled: Vec<Vec<i64>> = done(history, "poll").iter().flat_map(entries).collect();
     let old = done(history, "append").into_iter().filter(|op| is_before(op, end));
-    let positions = old.flat_map(|op| {
-        let seen = polled.iter().filter(move |it| it[1] == event(&op)).map(|it| it[0]);
-        seen.chain(field(op.output().unwrap(), "position"))
-    });
-    let next = positions.filter(|at| *at > after(end)).min();
-    let is_further = |op: &OpView<'_>| match op.f().as_str() {
-        "view" => next.is_some_and(|at| at <= numbers(op.output().unwrap())[0]),
-        _ => {
-            after(op) > after(end) && passes(op, after(op) + 1)
-                || next.is_some_and(|at| passes(op, at))
-        }
-    };
-    let reads = [done(history, "poll"), done(history, "view")].concat();
-    let mut reads = reads.iter().filter(|op| op.invoke.node() == end.invoke.node());
-    reads.any(|op| !is_before(op, end) && is_further(op))
+    let old: Vec<i64> = old.map(|op| event(&op)).collect();
+    let is_there = |op: &OpView<'_>| op.invoke.node() == end.invoke.node();
+    let later = |f| done(history, f).into_iter().filter(|op| !is_before(op, end));
+    later("view").any(|op| is_there(&op) && numbers(op.output().unwrap())[0] > after(end))
+        || later("poll").any(|op| {
+            is_there(&op) && after(&op) > after(end) && passes(&op, after(&op) + 1)
+                || entries(&op).iter().any(|it| it[0] > after(end) && old.contains(&it[1]))
+        })
 }
 
 /// Checks whether the final polls of a node ended before the `newest` event: one was empty and no
