@@ -1,6 +1,6 @@
 //! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
-use crate::final_phase::of_key;
+use crate::final_phase::{key_text, of_key};
 use crate::findings::missing_argument;
 use crate::history::{ADDS, ASKS, EventType, History, OpIndex, OpView, TAKES};
 use crate::invariants::{encoded_change, feed, is_log, polled_values};
@@ -101,7 +101,7 @@ fn found(op: OpView<'_>) -> impl Iterator<Item = &Value> {
 
 /// Returns the words and numbers in the text of a value.
 fn words(value: &Value) -> Vec<String> {
-    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let text = key_text(value);
     let words = text.split(|it: char| !it.is_alphanumeric() && !"-._".contains(it));
     words.filter(|it| !it.is_empty()).map(str::to_owned).collect()
 }
@@ -117,12 +117,13 @@ fn wrapped_values(history: &History) -> Option<String> {
     let stored: BTreeSet<_> = stored.filter(|it| !it.is_null()).collect();
     let may_list = !history.names().contains("cas") && !is_log(history);
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
-    let strip = has_appends.then(|| linearizable::strip_any(stored.iter().copied()));
+    let pieces = stored.iter().copied().chain([history.initial()]).filter(|_| has_appends);
+    let strip = linearizable::strip_any(pieces);
     for result in history.ops().flat_map(found).chain(polled_values(history)) {
         let own = result.as_items().filter(|_| may_list).unwrap_or(from_ref(result));
         let is_stored = own.iter().chain([result]).any(|it| stored.contains(it));
-        let text = strip.as_ref().zip(result.as_str());
-        if text.map_or(is_stored, |(strip, text)| strip(text).and_then(strip).is_some()) {
+        let is_piece = has_appends && matches!(own, [one] if one.as_str().is_some());
+        if is_stored && !is_piece || result.as_str().and_then(&strip).and_then(&strip).is_some() {
             return None;
         }
         // A number and its text are different values, and a note says so.
@@ -135,13 +136,17 @@ fn wrapped_values(history: &History) -> Option<String> {
     let stored: BTreeMap<_, _> = stored.iter().map(|it| (words(it), *it)).collect();
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
     let mut wrapped = sample.filter_map(|&item| {
-        let all = words(item);
-        lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| Some((item, *stored.get(it)?)))
+        let (all, text) = (words(item), key_text(item));
+        let word = lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| stored.get(it));
+        let piece = |end| Some(Value::str(&text[strip(text.get(..end)?)?.len()..end]));
+        Some((item, word.copied().cloned().or_else(|| (0..=text.len()).rev().find_map(piece))?))
     });
     let (item, value) = wrapped.nth(1)?;
-    let is_joined = has_appends && item.as_str().is_some();
-    let what = if is_joined { "each append with its separator" } else { "the values of the rows" };
-    Some(format!("Nobody stored {item}, but it may mean {value}. Decode texts, and record {what}"))
+    let more = if has_appends { ", and each append with its separator" } else { "" };
+    Some(format!(
+        "Nobody stored {item}, but it may mean {value}. Decode texts, and record the values of the \
+         rows{more}"
+    ))
 }
 
 /// Checks whether an item of a list in an argument occurs by itself, and no such list was found.
