@@ -152,9 +152,9 @@ fn wrapped_values(history: &History) -> Option<String> {
 /// Checks whether an item of a list in an argument occurs by itself, and no such list was found.
 fn may_have_batches(history: &History) -> bool {
     let arguments = |verbs: &'static [&str]| {
-        let ops = history.ops().filter(|op| !op.lacks_invocation());
+        // The value of a row may be a list, and so may the result of an append.
+        let ops = history.ops().filter(|op| !op.lacks_invocation() || op.verb() != "append");
         let steps = ops.flat_map(|op| accesses(&op, request(&op)));
-        // The value of a row may be a list.
         let steps =
             steps.filter(|(f, key, _)| verbs.contains(f) && (*f != "insert" || key.is_none()));
         steps.map(|it| it.2)

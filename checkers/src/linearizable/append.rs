@@ -41,8 +41,8 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     with_results(context, report)
 }
 
-/// Rejects a valid report if an add returned a list, or a text that ends with a piece that was
-/// added. That may be the contents before or after the add, and then may show a lost update.
+/// Rejects a valid report if a change returned a list, or a text that ends with a piece that was
+/// added. That may be the contents before or after the change, and then may show a lost update.
 /// Rejects a violation after a write that returned false, which may only mean that its key existed.
 pub(super) fn with_results(
     context: &KeyContext<'_, '_>,
@@ -58,9 +58,8 @@ pub(super) fn with_results(
     };
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|result| *result != op.input() && success(op).is_none());
-        let adds =
-            |it: &&Value| op.verb() == "append" || op.verb() == "add" && it.as_list().is_some();
-        result.filter(adds).is_some_and(is_contents)
+        let is_add = op.verb() == "add" && result.and_then(Value::as_list).is_some();
+        (is_add || matches!(op.verb(), "append" | "write")) && result.is_some_and(is_contents)
     };
     let blamed = report.anomaly.as_ref().map(|it| context.history.ops_at(&it.ops));
     let is_unclear = |op: &OpView<'_>| {
@@ -70,7 +69,7 @@ pub(super) fn with_results(
     };
     match report.outcome {
         Outcome::Linearizable if let Some(op) = context.group.ops().find(returns_contents) => {
-            Err(malformed_output(&op, "its element or a status"))
+            Err(malformed_output(&op, "its argument or a status"))
         }
         Outcome::Violation if let Some(op) = context.group.ops().find(is_unclear) => {
             Err(malformed_output(&op, "its argument or null; record a refusal as `fail`"))

@@ -266,9 +266,11 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
     let are_identifiers = distinct == done.len()
         && results().all(|result| length.is_some() && result.as_str().map(str::len) == length)
         && group.ops().filter(|op| op.f() == one.f() && op.output().is_some()).count() > 2;
-    let is_clear = is_constant
+    // A refusal may return the number of the holder, but 0 and 1 are more likely a status.
+    let own: BTreeSet<_> = done.iter().filter(|it| it.1.input() == it.0).map(|it| it.0).collect();
+    let are_holders = own.len() == distinct && results().any(|it| it.as_int() > Some(1));
+    let is_clear = (is_constant || results().enumerate().all(is_token)) && !are_holders
         || are_identifiers
-        || results().enumerate().all(is_token)
         || done.iter().all(|(_, op)| success(op) == Some(true))
         || done.iter().all(repeats) && !(first.is_null() && may_be_refused);
     let unlike = done.iter().find(|(result, _)| result.kind() != first.kind());

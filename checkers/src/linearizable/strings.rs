@@ -45,6 +45,7 @@ fn lists(group: &KeyGroup<'_>) -> Option<Vec<(OpIndex, Name, Value)>> {
     let mut events = Vec::new();
     for op in group.ops() {
         let name = names.iter().find(|name| name.as_str() == op.verb())?;
+        let is_other = |result: &Value| result.as_str().is_some() && result != op.input();
         for event in [Some(op.invoke), op.complete].into_iter().flatten() {
             let value = match (name.as_str(), event.kind()) {
                 ("append", _) => event.value().clone(),
@@ -52,6 +53,7 @@ fn lists(group: &KeyGroup<'_>) -> Option<Vec<(OpIndex, Name, Value)>> {
                     pieces.split(event.value())?
                 }
                 ("write", _) if outcome(&op) != op.outcome => Value::Bool(false),
+                ("write", _) if is_other(event.value()) => event.value().clone(),
                 _ => Value::Null,
             };
             events.push((event.index, name.clone(), value));

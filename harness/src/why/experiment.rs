@@ -9,7 +9,7 @@
 //! moments use the same seeds, so the faults after two close moments are mostly the same, and
 //! chance hides less of the difference between them.
 
-use super::events;
+use super::events::announcements;
 use crate::hunt::trial::{self, Trial};
 use crate::plan::nemesis::{self, Action, Scheduled};
 use crate::plan::{Branch, Plan};
@@ -72,7 +72,7 @@ impl<'a> Experiment<'a> {
                 plan.command
             )));
         }
-        let announced = announced(&trial.history);
+        let announced = announcements(&trial.history).iter().map(|it| it.time().0).collect();
         Ok((Experiment { plan, seeds, runs: 0, whole, reason, begin, announced, report }, trial))
     }
 
@@ -145,10 +145,6 @@ fn has_violation(trial: &Trial, reason: &str) -> bool {
     trial::violations(&trial.verdict).any(|anomaly| trial::reason(anomaly) == reason)
 }
 
-fn announced(history: &History) -> Vec<u64> {
-    events::announcements(history).iter().map(|event| event.time().0).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -170,7 +166,7 @@ mod tests {
                 whole: &plan,
                 reason: "",
                 begin: final_phase::main_begin(&history).0,
-                announced: announced(&history),
+                announced: announcements(&history).iter().map(|it| it.time().0).collect(),
                 report: &mut |_| {},
             };
             let (fault, events) = (experiment.announced[4], history.events().to_vec());

@@ -216,6 +216,16 @@ fn most_bugs_are_found_by_what_clients_observe() {
     }
 }
 
+#[test]
+fn a_queue_that_settles_more_than_it_got_does_not_end_a_hunt() {
+    let tally = hunt_in("queue", &["dead-letter-once"], 1, |options| {
+        let given = [("returns", "1"), ("lease-beats", "4")];
+        options.fixed.target_options.extend(given.map(|(name, it)| (name.into(), it.into())));
+        (options.from, options.fixed.clients_only) = (17_007, true);
+    });
+    assert_eq!(tally.runs, 1);
+}
+
 /// Returns the results of a hunt without its duration.
 fn essence(tally: &Tally) -> String {
     let found: Vec<_> = tally.failures.iter().map(|f| (f.number, &f.plan, &f.failure)).collect();

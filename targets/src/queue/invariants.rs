@@ -89,7 +89,7 @@ fn check_locations(queues: &Queues) -> Result<(), String> {
             ));
         }
     }
-    let expected = queues.counts.enqueued - queues.counts.settled;
+    let expected = queues.counts.enqueued.saturating_sub(queues.counts.settled);
     if seen.len() as u64 != expected {
         return Err(format!("there should be {expected} messages, but there are {}", seen.len()));
     }
