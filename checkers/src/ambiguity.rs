@@ -19,7 +19,7 @@ const OBJECTS: &str = "Results have Java objects or shortened lists, whose text 
                        `#<...>` or `...` does not show which are equal. Record their contents as \
                        plain values";
 const SELECTS: [&str; 3] = ["contains", "delete", "remove"];
-const BATCHES: &str = "A list may be a batch. Record an operation for each of its items";
+const BATCHES: &str = "A list may be a batch. Record each item as an operation with an invocation";
 /// The reason for [`History::without_open_clears`].
 pub const CLEARS: &str = "A transaction without a result writes null, and the history may be right \
                           if that found nothing to delete, and so conflicted with no other write";
@@ -107,8 +107,8 @@ fn words(value: &Value) -> Vec<String> {
 }
 
 /// Names a result that wraps a stored value as drivers do, such as `{"v":1}` or `"b'1'"`. That
-/// needs a second such result, and no value that was found as it was stored. Of appended texts,
-/// two must be found in a row, because the database may put separators between them.
+/// needs a second such result, and no value that was found as it was stored. For appended texts,
+/// one is enough unless two were found in a row: the database may put separators between them.
 fn wrapped_values(history: &History) -> Option<String> {
     let steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
     let stores = steps.filter(|it| ADDS.contains(&it.0) || matches!(it.0, "w" | "write" | "send"));
@@ -117,7 +117,8 @@ fn wrapped_values(history: &History) -> Option<String> {
     let stored: BTreeSet<_> = stored.filter(|it| !it.is_null()).collect();
     let may_list = !history.names().contains("cas") && !is_log(history);
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
-    let pieces = stored.iter().copied().chain([history.initial()]).filter(|_| has_appends);
+    let has_texts = has_appends && stored.iter().any(|it| it.as_str().is_some());
+    let pieces = stored.iter().copied().chain([history.initial()]).filter(|_| has_texts);
     let strip = linearizable::strip_any(pieces);
     for result in history.ops().flat_map(found).chain(polled_values(history)) {
         let own = result.as_items().filter(|_| may_list).unwrap_or(from_ref(result));
@@ -127,12 +128,12 @@ fn wrapped_values(history: &History) -> Option<String> {
             return None;
         }
         // A number and its text are different values, and a note says so.
-        let is_numeral = |text: &str| text.parse::<f64>().is_ok();
+        let is_numeral = |text: &str| !has_texts && text.parse::<f64>().is_ok();
         let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
         items.extend(own.iter().filter(|it| !is_stored && !is_plain(it)));
     }
     // A driver wraps all results, so a sample is enough.
-    let sample = items.iter().step_by(items.len().checked_sub(2)? / 20 + 1);
+    let sample = items.iter().step_by(items.len().checked_sub(1)? / 20 + 1);
     let stored: BTreeMap<_, _> = stored.iter().map(|it| (words(it), *it)).collect();
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
     let mut wrapped = sample.filter_map(|&item| {
@@ -141,7 +142,7 @@ fn wrapped_values(history: &History) -> Option<String> {
         let piece = |end| Some(Value::str(&text[strip(text.get(..end)?)?.len()..end]));
         Some((item, word.copied().cloned().or_else(|| (0..=text.len()).rev().find_map(piece))?))
     });
-    let (item, value) = wrapped.nth(1)?;
+    let (item, value) = wrapped.nth(usize::from(!has_texts))?;
     let more = if has_appends { ", and each append with its separator" } else { "" };
     Some(format!(
         "Nobody stored {item}, but it may mean {value}. Decode texts, and record the values of the \
@@ -152,9 +153,8 @@ fn wrapped_values(history: &History) -> Option<String> {
 /// Checks whether an item of a list in an argument occurs by itself, and no such list was found.
 fn may_have_batches(history: &History) -> bool {
     let arguments = |verbs: &'static [&str]| {
-        // The value of a row may be a list, and so may the result of an append.
-        let ops = history.ops().filter(|op| !op.lacks_invocation() || op.verb() != "append");
-        let steps = ops.flat_map(|op| accesses(&op, request(&op)));
+        let steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
+        // The value of a row may be a list.
         let steps =
             steps.filter(|(f, key, _)| verbs.contains(f) && (*f != "insert" || key.is_none()));
         steps.map(|it| it.2)
