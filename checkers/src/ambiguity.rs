@@ -18,6 +18,8 @@ const KEYS: &str = "Reads or takes have arguments, but no operation has a key, s
 const OBJECTS: &str = "Results have Java objects or shortened lists, whose text `#object[...]`, \
                        `#<...>` or `...` does not show which are equal. Record their contents as \
                        plain values";
+/// The most bytes that a driver or a separator is assumed to put after an appended text.
+const SUFFIX_MAX: usize = 256;
 const SELECTS: [&str; 3] = ["contains", "delete", "remove"];
 const BATCHES: &str = "A list may be a batch. Record each item as an operation with an invocation";
 /// The reason for [`History::without_open_clears`].
@@ -130,7 +132,7 @@ fn wrapped_values(history: &History) -> Option<String> {
         // A number and its text are different values, and a note says so.
         let is_numeral = |text: &str| !has_texts && text.parse::<f64>().is_ok();
         let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
-        items.extend(own.iter().filter(|it| !is_stored && !is_plain(it)));
+        items.extend(own.iter().filter(|it| !is_stored && !it.is_null() && !is_plain(it)));
     }
     // A driver wraps all results, so a sample is enough.
     let sample = items.iter().step_by(items.len().checked_sub(1)? / 20 + 1);
@@ -140,7 +142,8 @@ fn wrapped_values(history: &History) -> Option<String> {
         let (all, text) = (words(item), key_text(item));
         let word = lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| stored.get(it));
         let piece = |end| Some(Value::str(&text[strip(text.get(..end)?)?.len()..end]));
-        Some((item, word.copied().cloned().or_else(|| (0..=text.len()).rev().find_map(piece))?))
+        let mut ends = (0..=text.len()).rev().take(SUFFIX_MAX);
+        Some((item, word.copied().cloned().or_else(|| ends.find_map(piece))?))
     });
     let (item, value) = wrapped.nth(usize::from(!has_texts))?;
     let more = if has_appends { ", and each append with its separator" } else { "" };

@@ -55,7 +55,10 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
             ));
         }
     }
-    match history.ops().find(returns_list) {
+    // The list before or after an append may show a violation.
+    let is_list = |op: &OpView<'_>| matches!(op.output().and_then(Value::as_list), Some([_, ..]));
+    let mut appends = history.ops().filter(|op| op.verb() == "append" && is_list(op));
+    match appends.find(|op| op.output() != Some(op.input()) && success(op).is_none()) {
         Some(op) => Err(format!(
             "the append at index {} returned a list, not its element or a status",
             op.invoke.index
@@ -153,13 +156,6 @@ fn missing(read: OpView<'_>, element: &Value, copies: usize, past: &[OpView<'_>]
     };
     let text = format!("lacks {what}, although {cause} in its causal past");
     violation("not-causal", read, past, &text)
-}
-
-/// Returns whether an append returned what may be the list before or after it. That may show a
-/// violation.
-fn returns_list(op: &OpView<'_>) -> bool {
-    let result = op.output().filter(|result| *result != op.input() && success(op).is_none());
-    op.verb() == "append" && matches!(result.and_then(Value::as_list), Some([_, ..]))
 }
 
 /// The appends that may have happened, by list and element.

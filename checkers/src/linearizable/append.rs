@@ -50,16 +50,17 @@ pub(super) fn with_results(
 ) -> Result<KeyReport, Unknown> {
     let added = context.group.ops().map(|op| op.input());
     let last = added.map(|added| added.as_list().and_then(<[Value]>::last).unwrap_or(added));
-    let strip = LazyCell::new(|| super::strip_any(last));
-    let is_contents = |result: &Value| match result.as_str() {
-        _ if result.is_ok() => false,
-        Some(text) => strip(text).is_some(),
-        None => matches!(result.as_list(), Some([_, ..])),
-    };
+    let strip = LazyCell::new(|| super::strip_any(last.chain([context.history.initial()])));
     let returns_contents = |op: &OpView<'_>| {
-        let result = op.output().filter(|result| *result != op.input() && success(op).is_none());
-        let is_add = op.verb() == "add" && result.and_then(Value::as_list).is_some();
-        (is_add || matches!(op.verb(), "append" | "write")) && result.is_some_and(is_contents)
+        let result = op.output().filter(|it| *it != op.input() && success(op).is_none());
+        let is_list = matches!(result.and_then(Value::as_list), Some([_, ..]));
+        let text = result.filter(|it| !it.is_ok()).and_then(Value::as_str);
+        match (op.verb(), text.and_then(&*strip)) {
+            // The status of a write, such as an ETag, may end with a short piece by chance.
+            ("write", Some(rest)) => rest.is_empty() || strip(rest).is_some(),
+            ("append", Some(_)) => true,
+            (verb, _) => is_list && matches!(verb, "add" | "append" | "write"),
+        }
     };
     let blamed = report.anomaly.as_ref().map(|it| context.history.ops_at(&it.ops));
     let is_unclear = |op: &OpView<'_>| {

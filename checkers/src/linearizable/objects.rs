@@ -267,8 +267,12 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
         && results().all(|result| length.is_some() && result.as_str().map(str::len) == length)
         && group.ops().filter(|op| op.f() == one.f() && op.output().is_some()).count() > 2;
     // A refusal may return the number of the holder, but 0 and 1 are more likely a status.
-    let own: BTreeSet<_> = done.iter().filter(|it| it.1.input() == it.0).map(|it| it.0).collect();
-    let are_holders = own.len() == distinct && results().any(|it| it.as_int() > Some(1));
+    let may_hold =
+        |op: &OpView<'_>| has_input(op) && op.output().is_none_or(|it| repeats(&(it, *op)));
+    let holders = group.ops().filter(may_hold).filter_map(|op| lock_client(&op, &[]).ok()?);
+    let holders: BTreeSet<_> = holders.map(Value::from).collect();
+    let are_holders =
+        results().all(|it| holders.contains(it)) && results().any(|it| it.as_int() > Some(1));
     let is_clear = (is_constant || results().enumerate().all(is_token)) && !are_holders
         || are_identifiers
         || done.iter().all(|(_, op)| success(op) == Some(true))

@@ -5,7 +5,6 @@ use crate::checking::headline;
 use crate::plan::nemesis::windows::{self, Window};
 use maud::{Markup, html};
 use quorate_checkers::history::EventType;
-use std::collections::BTreeMap;
 
 /// Renders the top of the page.
 pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
@@ -43,17 +42,10 @@ pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
 }
 
 /// Shows the number of operations by outcome, the duration, and the number of faults by kind.
-/// A planned kind that never happened has the number 0.
 fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
     let operations = sources.history.operations();
     let of = |outcome: EventType| sources.history.ops().filter(|op| op.outcome == outcome).count();
-    let mut faults: BTreeMap<&str, usize> = BTreeMap::new();
-    for window in windows {
-        *faults.entry(window.kind.as_str()).or_default() += 1;
-    }
-    for scheduled in sources.plan.iter().flat_map(|plan| &plan.schedule) {
-        faults.entry(scheduled.action.kind().name()).or_default();
-    }
+    let faults = windows::by_kind(windows, sources.plan);
     let share = |n: usize| format!("{:.1} %", 100.0 * n as f64 / operations.len().max(1) as f64);
     // A run begins at 0, but other histories may begin at any time.
     let first = sources.history.events().first().filter(|_| sources.plan.is_none());

@@ -4,6 +4,7 @@
 use crate::checking::share::{certain_faults, during_and_after_faults};
 use crate::checking::{headline, statements};
 use crate::outln;
+use crate::plan::nemesis::windows::by_kind;
 use crate::plan::{Plan, command};
 use crate::run::results::file;
 use crate::terminal::out::Style;
@@ -18,7 +19,6 @@ use quorate_checkers::models::{Boundary, Model};
 use quorate_checkers::orders::events::EventKind;
 use quorate_checkers::stats;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
-use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The maximum number of events that are shown of an order.
@@ -137,15 +137,10 @@ fn print_counts(history: &History, plan: Option<&Plan>, style: Style) {
         share(counts.fail, "fail"),
         share(counts.info, "info")
     );
-    let mut faults: BTreeMap<String, usize> = BTreeMap::new();
-    for window in certain_faults(history) {
-        *faults.entry(window.kind).or_default() += 1;
-    }
-    if !faults.is_empty() {
+    let windows = certain_faults(history);
+    if !windows.is_empty() {
         // One fault is enough for a verdict, so show which of the planned kinds never happened.
-        for scheduled in plan.iter().flat_map(|plan| &plan.schedule) {
-            faults.entry(scheduled.action.kind().name().to_owned()).or_default();
-        }
+        let faults = by_kind(&windows, plan);
         let counts: Vec<String> = faults.iter().map(|(f, n)| format!("{f} ×{n}")).collect();
         let shares = during_and_after_faults(history).map(|share| share.answered_share());
         let shares = ["during faults", "later"].iter().zip(shares).filter_map(|(when, share)| {
@@ -391,7 +386,7 @@ mod tests {
     fn availability_is_rounded_down() {
         let verdict = crate::checking::undecided(String::new());
         for (share, shown) in [(0.999_99, "99.99 %"), (0.57, "57.00 %"), (1.0, "100.00 %")] {
-            let latencies = BTreeMap::new();
+            let latencies = std::collections::BTreeMap::new();
             let service = Availability { operations: 100_000, share, latencies, messages: None };
             print_service(&verdict, &service, &|_, row| assert!(row.starts_with(shown), "{row}"));
         }

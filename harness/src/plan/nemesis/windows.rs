@@ -3,6 +3,7 @@
 //! The window of a fault begins when the nemesis announces it and ends when its healing is done.
 //! The fault was certainly not active outside of its window.
 
+use crate::plan::Plan;
 use crate::plan::nemesis::{FaultKind, Inactivity};
 use crate::text;
 pub(crate) use quorate_checkers::final_phase::outcome_of as outcome;
@@ -266,6 +267,14 @@ fn groups(grudge: impl Iterator<Item = (String, Vec<String>)>) -> String {
 /// Returns the faults that were active at any time between `begin` and `end`.
 pub(crate) fn during(windows: &[Window], begin: u64, end: u64) -> Vec<&Window> {
     windows.iter().filter(|window| window.begin <= end && window.end >= begin).collect()
+}
+
+/// Counts the faults by kind. A kind of the plan that never happened has the number 0.
+pub(crate) fn by_kind<'a>(windows: &'a [Window], plan: Option<&Plan>) -> BTreeMap<&'a str, usize> {
+    let planned = plan.iter().flat_map(|plan| &plan.schedule);
+    let mut counts: BTreeMap<_, _> = planned.map(|it| (it.action.kind().name(), 0)).collect();
+    windows.iter().map(|it| &it.kind).for_each(|kind| *counts.entry(kind).or_default() += 1);
+    counts
 }
 
 #[cfg(test)]
