@@ -113,10 +113,11 @@ fn words(value: &Value) -> Vec<String> {
 /// one is enough unless two were found in a row: the database may put separators between them.
 fn wrapped_values(history: &History) -> Option<String> {
     let steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
-    let stores = steps.filter(|it| ADDS.contains(&it.0) || matches!(it.0, "w" | "write" | "send"));
+    let is_store = |f| ADDS.contains(&f) || matches!(f, "w" | "write" | "send");
+    let stores = steps.filter(|it| is_store(it.0)).map(|it| it.2);
     let swaps = history.ops().filter(|op| op.verb() == "cas").map(|op| op.written());
-    let stored = stores.map(|it| it.2).chain(swaps);
-    let stored: BTreeSet<_> = stored.filter(|it| !it.is_null()).collect();
+    let is_blank = |it: &Value| it.is_null() || it.is_empty_collection() || it.as_str() == Some("");
+    let stored: BTreeSet<_> = stores.chain(swaps).filter(|it| !is_blank(it)).collect();
     let may_list = !history.names().contains("cas") && !is_log(history);
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
     let has_texts = has_appends && stored.iter().any(|it| it.as_str().is_some());
@@ -132,7 +133,7 @@ fn wrapped_values(history: &History) -> Option<String> {
         // A number and its text are different values, and a note says so.
         let is_numeral = |text: &str| !has_texts && text.parse::<f64>().is_ok();
         let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
-        items.extend(own.iter().filter(|it| !is_stored && !it.is_null() && !is_plain(it)));
+        items.extend(own.iter().filter(|it| !is_stored && !is_blank(it) && !is_plain(it)));
     }
     // A driver wraps all results, so a sample is enough.
     let sample = items.iter().step_by(items.len().checked_sub(1)? / 20 + 1);

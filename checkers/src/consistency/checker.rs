@@ -211,10 +211,8 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             (Some(flaw), _) => (registers.flawed() as u64, flaw.clone()),
             (None, Some(position)) => {
                 let op = self.history.op(position);
-                let explanation = format!(
-                    "{} failed, although it reports that it found the expected value.",
-                    linearizable::describe::describe(&op)
-                );
+                let text = " failed, although it reports that it found the expected value.";
+                let explanation = linearizable::describe::describe(&op) + text;
                 let ops = linearizable::describe::events([op]);
                 (1, anomaly("contradictory-cas", explanation, ops))
             }

@@ -51,13 +51,14 @@ pub(super) fn with_results(
     let added = context.group.ops().map(|op| op.input());
     let last = added.map(|added| added.as_list().and_then(<[Value]>::last).unwrap_or(added));
     let strip = LazyCell::new(|| super::strip_any(last.chain([context.history.initial()])));
+    let is_piece = |text: &str, end| text.get(..end).and_then(&*strip) == Some("");
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|it| *it != op.input() && success(op).is_none());
         let is_list = matches!(result.and_then(Value::as_list), Some([_, ..]));
         let text = result.filter(|it| !it.is_ok()).and_then(Value::as_str);
         match (op.verb(), text.and_then(&*strip)) {
-            // The status of a write, such as an ETag, may end with a short piece by chance.
-            ("write", Some(rest)) => rest.is_empty() || strip(rest).is_some(),
+            // The status of a write, such as an ETag, may end with a piece, but rarely begins so.
+            ("write", Some(_)) => text.is_some_and(|it| (1..=it.len()).any(|at| is_piece(it, at))),
             ("append", Some(_)) => true,
             (verb, _) => is_list && matches!(verb, "add" | "append" | "write"),
         }

@@ -147,12 +147,14 @@ pub(crate) fn unclear_tokens(
     fall: Option<&Fall<'_>>,
     shared: &SharedFacts,
 ) -> Option<String> {
-    if is_violation && let Some(why) = unclear_acquires(group, shared) {
-        return Some(why);
-    }
     let acquires = || group.ops().filter(|op| op.verb() == "acquire");
     let is_granted =
         |op: &OpView<'_>| matches!((op.output(), lock_input(op)), (Some(_), Ok(Some(_))));
+    let numbers = || acquires().filter_map(|op| op.output()?.as_int());
+    let is_suspect = is_violation || fall.is_some() && numbers().min() > Some(0);
+    if is_suspect && let Some(why) = unclear_acquires(group, shared) {
+        return Some(why);
+    }
     if !is_violation
         && fall.is_none()
         && acquires().filter(is_granted).count() > 1
@@ -165,7 +167,6 @@ pub(crate) fn unclear_tokens(
             op.invoke.index
         ));
     }
-    let numbers = || acquires().filter_map(|op| op.output()?.as_int());
     let has_tokens = |group: KeyGroup<'_>| !tokens(&group).is_empty();
     let may_fall = !is_violation && !numbers().is_sorted_by(|a, b| a < b);
     if may_fall
