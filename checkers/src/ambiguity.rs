@@ -18,8 +18,8 @@ const KEYS: &str = "Reads or takes have arguments, but no operation has a key, s
 const OBJECTS: &str = "Results have Java objects or shortened lists, whose text `#object[...]`, \
                        `#<...>` or `...` does not show which are equal. Record their contents as \
                        plain values";
-/// The most bytes that a driver or a separator is assumed to put after an appended text.
-const SUFFIX_MAX: usize = 256;
+/// The most separators of a result, from its end, before which an appended text is looked for.
+const ENDS_MAX: usize = 256;
 const SELECTS: [&str; 3] = ["contains", "delete", "remove"];
 const BATCHES: &str = "A list may be a batch. Record each item as an operation with an invocation";
 /// The reason for [`History::without_open_clears`].
@@ -140,10 +140,10 @@ fn wrapped_values(history: &History) -> Option<String> {
     let stored: BTreeMap<_, _> = stored.iter().map(|it| (words(it), *it)).collect();
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
     let mut wrapped = sample.filter_map(|&item| {
-        let (all, text) = (words(item), key_text(item));
+        let (all, text) = (words(item), key_text(item) + " ");
         let word = lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| stored.get(it));
-        let piece = |end| Some(Value::str(&text[strip(text.get(..end)?)?.len()..end]));
-        let mut ends = (0..=text.len()).rev().take(SUFFIX_MAX);
+        let piece = |(end, _)| Some(Value::str(&text[strip(text.get(..end)?)?.len()..end]));
+        let mut ends = text.rmatch_indices(|it: char| !it.is_alphanumeric()).take(ENDS_MAX);
         Some((item, word.copied().cloned().or_else(|| ends.find_map(piece))?))
     });
     let (item, value) = wrapped.nth(usize::from(!has_texts))?;
