@@ -147,11 +147,10 @@ fn wrapped_values(history: &History) -> Option<String> {
         Some((item, word.copied().cloned().or_else(|| ends.find_map(piece))?))
     });
     let (item, value) = wrapped.nth(usize::from(!has_texts))?;
-    let more = if has_appends { ", and each append with its separator" } else { "" };
-    Some(format!(
-        "Nobody stored {item}, but it may mean {value}. Decode texts, and record the values of the \
-         rows{more}"
-    ))
+    let joined = format!("contains {value}. Record each append with its separator");
+    let why = if has_texts { joined } else { format!("may mean {value}") };
+    let advice = "Decode texts, and record the values of the rows";
+    Some(format!("Nobody stored {item}, but it {why}. {advice}"))
 }
 
 /// Checks whether an item of a list in an argument occurs by itself, and no such list was found.

@@ -42,7 +42,7 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
 }
 
 /// Rejects a valid report if a change returned a list, or a text that ends with a piece that was
-/// added. That may be the contents before or after the change, and then may show a lost update.
+/// added (after a write, it must also begin with one). Such contents may show a lost update.
 /// Rejects a violation after a write that returned false, which may only mean that its key existed.
 pub(super) fn with_results(
     context: &KeyContext<'_, '_>,
