@@ -215,6 +215,11 @@ impl Value {
             || self.as_map().is_some_and(<[_]>::is_empty)
     }
 
+    /// Returns whether this is a map whose field `error` reports one.
+    pub fn has_error(&self) -> bool {
+        self.get("error").is_some_and(|it| !it.is_null() && !it.is_default())
+    }
+
     /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]`
     /// (or `#<...>` before version 1.7), or the rest of a long list as `...`.
     pub fn is_opaque(&self) -> bool {

@@ -3,7 +3,7 @@
 
 use crate::feed;
 use crate::generator::Invocation;
-use quorate_checkers::value::Value;
+use quorate_checkers::{final_phase::key_text, value::Value};
 
 /// The operations that take effect only if a condition holds.
 const CONDITIONAL: [&str; 5] = ["cas", "acquire", "transfer", "insert", "enqueue"];
@@ -129,7 +129,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
 fn means_no(value: &Value) -> bool {
     match (value.as_list(), value.as_map()) {
         (Some([only]), _) | (_, Some([(_, only)])) => means_no(only),
-        _ => matches!(value, Value::Bool(false) | Value::Int(0)) || value.as_str() == Some("0"),
+        _ => ["false", "f", "0"].contains(&key_text(value).to_lowercase().as_str()),
     }
 }
 
@@ -177,7 +177,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 41] = [
+    const ANSWERS: [Row; 43] = [
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),
@@ -185,6 +185,8 @@ mod tests {
         ("register", "cas", "[1,2]", r#""0""#, Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"{"swapped":false}"#, Err("must be `fail`")),
         ("lock", "acquire", "3", "[false]", Err("must be `fail`")),
+        ("lock", "acquire", "3", r#""False""#, Err("must be `fail`")),
+        ("feed", "append", "{}", r#"{"error":"busy"}"#, Err("position")),
         ("g2", "insert", "1", "0", Err("must be `fail`")),
         ("g2", "insert", "0", "0", Ok("0")),
         ("g2", "insert", "0", "[0]", Ok("0")),

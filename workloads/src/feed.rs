@@ -147,7 +147,7 @@ pub(crate) fn result(sent: &Invocation, returned: Value) -> Result<Value, &'stat
         _ => {
             let [position, version] = ["position", "version"]
                 .map(|it| returned.get(it).filter(|it| !it.is_null()).cloned());
-            let fits = (returned.is_null() || returned.as_map().is_some())
+            let fits = (returned.is_null() || returned.as_map().is_some() && !returned.has_error())
                 && position.iter().chain(&version).all(|number| number.as_int() > Some(0));
             let result = fits.then(|| appended(&sent.value, position, version));
             result

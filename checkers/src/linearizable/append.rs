@@ -42,7 +42,7 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
 }
 
 /// Rejects a valid report if a change returned a list, or a text that ends with a piece that was
-/// added (after a write, it must also begin with one). Such contents may show a lost update.
+/// added (two pieces, or only one, for a write). Such contents may show a lost update.
 /// Rejects a violation after a write that returned false, which may only mean that its key existed.
 pub(super) fn with_results(
     context: &KeyContext<'_, '_>,
@@ -51,14 +51,15 @@ pub(super) fn with_results(
     let added = context.group.ops().map(|op| op.input());
     let last = added.map(|added| added.as_list().and_then(<[Value]>::last).unwrap_or(added));
     let strip = LazyCell::new(|| super::strip_any(last.chain([context.history.initial()])));
-    let is_piece = |text: &str, end| text.get(..end).and_then(&*strip) == Some("");
+    let begins_with_piece =
+        |text: &str| (1..=text.len()).any(|end| text.get(..end).and_then(&*strip) == Some(""));
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|it| *it != op.input() && success(op).is_none());
         let is_list = matches!(result.and_then(Value::as_list), Some([_, ..]));
         let text = result.filter(|it| !it.is_ok()).and_then(Value::as_str);
         match (op.verb(), text.and_then(&*strip)) {
-            // The status of a write, such as an ETag, may end with a piece, but rarely begins so.
-            ("write", Some(_)) => text.is_some_and(|it| (1..=it.len()).any(|at| is_piece(it, at))),
+            // The status of a write, such as an ETag, may end with a piece, but rarely has two.
+            ("write", Some(rest)) => strip(rest).is_some() || text.is_some_and(begins_with_piece),
             ("append", Some(_)) => true,
             (verb, _) => is_list && matches!(verb, "add" | "append" | "write"),
         }

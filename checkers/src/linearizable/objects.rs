@@ -151,7 +151,14 @@ pub(crate) fn unclear_tokens(
     let is_granted =
         |op: &OpView<'_>| matches!((op.output(), lock_input(op)), (Some(_), Ok(Some(_))));
     let numbers = || acquires().filter_map(|op| op.output()?.as_int());
-    let is_suspect = is_violation || fall.is_some() && numbers().min() > Some(0);
+    // A number can only be that of the holder if its acquire overlaps another operation.
+    let is_alone = |op: &OpView<'_>| {
+        let is_over = |it: OpView<'_>| it.outcome != EventType::Info && it.precedes(op);
+        group.ops().all(|it| it.position == op.position || is_over(it) || op.precedes(&it))
+    };
+    let is_suspect = is_violation
+        || fall.is_some_and(|(ops, _)| !ops.iter().all(is_alone))
+            && acquires().filter_map(|op| op.output()).all(|it| it.as_int() > Some(0));
     if is_suspect && let Some(why) = unclear_acquires(group, shared) {
         return Some(why);
     }
@@ -189,9 +196,9 @@ pub(crate) fn unclear_tokens(
         || *shared.has_codes.get_or_init(all_have_codes))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
     let differ = || numbers().min() != numbers().max();
-    // No status needs more than 64 bits.
-    let is_big = |op: &OpView<'_>| matches!(op.output(), Some(Value::BigInt(_)));
-    let falls = fall.is_some_and(|(ops, _)| !ops.iter().any(is_big));
+    // No status has a fraction, or needs more than 64 bits.
+    let is_small = |op: &OpView<'_>| matches!(op.output(), Some(Value::Int(_)));
+    let falls = fall.is_some_and(|(ops, _)| ops.iter().all(is_small));
     let matters = || if is_violation { differ() } else { falls };
     let why = "acquires return numbers that may be a status or a fencing token; record a status \
                as true or false";
@@ -259,9 +266,8 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
         && (matches!(first, Value::Null | Value::Int(0))
             || first.is_ok()
             || group.ops().any(|op| op.verb() == "release"));
-    let is_token = |(at, result): (usize, &Value)| {
-        matches!((at, result), (0, Value::Int(0)) | (_, Value::Int(1..) | Value::BigInt(_)))
-    };
+    let zero = &Value::Int(0);
+    let is_token = |(at, it): (usize, &Value)| it.is_number() && it > zero || (at, it) == (0, zero);
     // Words for a status repeat or differ in length, unless there are only two answers.
     let length = first.as_str().map(str::len);
     let are_identifiers = distinct == done.len()

@@ -124,8 +124,9 @@ fn has_clears(history: &History) -> bool {
     let has_null = |name: &str| {
         let done =
             history.ops().filter(|op| op.output().is_some_and(|it| name == "w" || !it.is_null()));
-        let mut steps = done.filter_map(|op| steps(&op)).flatten().filter_map(Value::as_list);
-        steps.any(|it| matches!(it, [f, _, Value::Null] if f.as_str() == Some(name)))
+        let steps = done.filter_map(|op| steps(&op)).flatten().filter_map(Value::as_list);
+        let mut steps = steps.filter(|it| it.first().and_then(Value::as_str) == Some(name));
+        steps.any(|it| matches!((name, it), (_, [_, _, Value::Null]) | ("r", [_, _])))
     };
     history.may_have_step(&NAMES, |name, value| name == "w" && value.is_null())
         && has_null("w")

@@ -2,11 +2,13 @@
 
 use super::run::{Output, Tally, resolve_again};
 use super::usage_error;
+use crate::checking::NO_OPERATIONS;
 use crate::plan::command::quote;
 use crate::run::{Run, machine, results};
 use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
+use quorate_checkers::{checker::STATS, verdict::Verdict};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -36,7 +38,14 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         machine::prepare(&runs)?;
         let mut tally = Tally::new();
         for (path, run) in paths.iter().zip(runs).take_while(|_| !interrupt::is_requested()) {
-            let Some(done) = tally.accept(args.output.run(run), results)? else { break };
+            let Some(mut done) = tally.accept(args.output.run(run), results)? else { break };
+            // A shrunk plan may have only operations that a correct database refuses, or none.
+            if done.plan.is_simulated() && done.plan.script.is_some() {
+                let mut reports = done.verdict.checkers;
+                reports.retain(|_, it| it.why.as_deref() != Some(NO_OPERATIONS));
+                reports.remove(STATS.name);
+                done.verdict = Verdict { notes: done.verdict.notes, ..Verdict::merge(reports) };
+            }
             let name = path.display().to_string();
             tally.add(&name, &done, args.output.format);
             results.add(&name, &done.plan, &done);

@@ -231,6 +231,23 @@ fn a_run_that_is_shrunk_without_a_script_needs_no_faults() {
 }
 
 #[test]
+fn a_plan_that_is_shrunk_to_its_faults_passes_only_without_its_bug() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    let sim = "sim raft-kv --bug silent-refusal --nemesis partition,power -t 3s -r 80 --seed 3 \
+               --nemesis-interval 500ms --shrink";
+    expect(&run(sim), 1);
+    let plan = file(bench.path(), "results", "minimal.plan.json");
+    let mut plan: Value = serde_json::from_slice(&plan).unwrap();
+    for code in [1, 0] {
+        fs::write(bench.path().join("kept.json"), plan.to_string()).unwrap();
+        expect(&run("regress kept.json"), code);
+        plan["bugs"] = json!([]);
+    }
+    expect(&run("sim --plan kept.json"), 2);
+}
+
+#[test]
 fn a_simulation_that_fails_fast_ends_at_the_same_event() {
     let bench = tempfile::tempdir().unwrap();
     let history = |options: &str| {

@@ -84,17 +84,13 @@ fn optional(value: Option<&Value>) -> Result<Option<i64>, Malformed> {
     value.filter(|value| !value.is_null()).map(number).transpose()
 }
 
-fn is_error(result: &Value) -> bool {
-    result.get("error").is_some_and(|it| !it.is_null() && !it.is_default())
-}
-
 impl<'a> Feed<'a> {
     pub(super) fn of(ops: impl Iterator<Item = OpView<'a>>) -> Result<Feed<'a>, String> {
         let mut feed = Feed::default();
         for op in ops.filter(|op| op.outcome != EventType::Fail) {
             feed.key = op.key();
             let (added, form) = match (op.f().as_str(), op.output()) {
-                ("append", Some(result)) if is_error(result) => {
+                ("append", Some(result)) if result.has_error() => {
                     (Err(Malformed), "be recorded as `fail` or `info` if it returned an error")
                 }
                 ("append", _) => (
