@@ -92,6 +92,13 @@ impl<T> Grouped<T> {
     }
 }
 
+/// Sorts items and removes repetitions.
+pub(crate) fn distinct<T: Ord>(mut items: Vec<T>) -> Vec<T> {
+    items.sort_unstable();
+    items.dedup();
+    items
+}
+
 /// Returns the entries of a sorted list that have this key.
 pub(crate) fn with_key<'a, K: Ord, V>(sorted: &'a [(K, V)], key: &K) -> &'a [(K, V)] {
     let rest = &sorted[sorted.partition_point(|entry| entry.0 < *key)..];

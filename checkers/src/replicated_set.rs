@@ -58,6 +58,7 @@ use crate::FxMap;
 use crate::figures::Quantiles;
 use crate::final_phase::{self, KeyPhase};
 use crate::findings::{Findings, changes_or_shows, results};
+use crate::grouped::distinct;
 use crate::history::{EventType, EventView, History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -246,10 +247,7 @@ impl<'a> Set<'a> {
         let finals = self.reads.iter().map(|read| read.op).enumerate().skip(self.finals);
         let elements = |read: usize| {
             let numbers = self.reads[read].elements.iter().map(|value| self.numbers[value]);
-            let mut numbers: Vec<usize> = numbers.collect();
-            numbers.sort_unstable();
-            numbers.dedup();
-            numbers
+            distinct::<usize>(numbers.collect())
         };
         let possible = |read| fate::is_possible(&self.elements, &self.reads, read);
         let last = final_phase::last_reads(finals, group, self.phase);

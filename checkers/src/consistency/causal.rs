@@ -13,6 +13,7 @@
 //! O(n · sessions).
 
 use super::{CheckResult, Options, UnexplainedViolation};
+use crate::grouped::distinct;
 use crate::linearizable::Unknown;
 use crate::models::Model;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
@@ -81,10 +82,8 @@ pub(super) fn consistent(
     order: &[Node],
     options: &Options<'_>,
 ) -> CheckResult {
-    let mut pairs = pairs(registers, order, options)?;
+    let pairs = distinct(pairs(registers, order, options)?);
     let initial = pairs.iter().any(|pair| (pair >> 32) as Node == INITIAL);
-    pairs.sort_unstable();
-    pairs.dedup();
     let broken = overwritten(registers, order, &pairs, options)?;
     if !initial && broken.is_empty() {
         return Ok(None);

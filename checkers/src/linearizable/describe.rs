@@ -1,5 +1,6 @@
 //! Describes operations, their results, times and keys for explanations.
 
+use crate::grouped::distinct;
 use crate::history::{ADDS, EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use std::fmt;
@@ -80,11 +81,7 @@ pub(crate) fn had_ended(op: &OpView<'_>, verb: &str) -> String {
 
 /// Returns the events of operations, sorted and without duplicates.
 pub(crate) fn events<'a>(ops: impl IntoIterator<Item = OpView<'a>>) -> Vec<OpIndex> {
-    let mut events: Vec<OpIndex> =
-        ops.into_iter().flat_map(|op| [Some(op.invoke.index), op.end()]).flatten().collect();
-    events.sort_unstable();
-    events.dedup();
-    events
+    distinct(ops.into_iter().flat_map(|op| [Some(op.invoke.index), op.end()]).flatten().collect())
 }
 
 /// Formats a number with its noun: `1 key`, `3 keys`.

@@ -431,11 +431,11 @@ pub(super) fn infer<T>(
     stop: &Stop<'_>,
     then: impl FnOnce(&Inference<'_>, Edges) -> T,
 ) -> T {
-    let (nothing, facts) = (Edges::between(0), OnceCell::new());
+    let facts = OnceCell::new();
     match workload {
         Workload::Append => {
             let mut lists = list_append::infer(table, stop);
-            let edges = std::mem::replace(&mut lists.edges, nothing);
+            let edges = std::mem::take(&mut lists.edges);
             let inference = Inference {
                 committed: &lists.committed,
                 findings: &lists.findings,
@@ -447,7 +447,7 @@ pub(super) fn infer<T>(
         }
         Workload::Register => {
             let mut registers = rw_register::infer(table, options, ranks, stop);
-            let edges = std::mem::replace(&mut registers.edges, nothing);
+            let edges = std::mem::take(&mut registers.edges);
             let inference = Inference {
                 committed: &registers.committed,
                 findings: &registers.findings,
@@ -459,7 +459,7 @@ pub(super) fn infer<T>(
         }
         Workload::ClosedPredicate => {
             let mut rows = closed_predicate::infer(table, options, stop);
-            let edges = std::mem::replace(&mut rows.edges, nothing);
+            let edges = std::mem::take(&mut rows.edges);
             let inference = Inference {
                 committed: &rows.committed,
                 findings: &rows.findings,

@@ -81,7 +81,7 @@ struct Row {
 }
 
 /// Everything inferred from the rows of a history.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Universe {
     pub(super) committed: Committed,
     pub(super) findings: Findings,
@@ -148,12 +148,10 @@ pub(super) fn as_registers(table: &Table) -> Table {
 pub(super) fn infer(table: &Table, options: &Options, stop: &Stop<'_>) -> Universe {
     let mut universe = Universe {
         committed: Committed::certain(table),
-        findings: Findings::default(),
         edges: Edges::between(table.len()),
         facts: VersionFacts::new(table.keys()),
         rows: vec![Row::default(); table.keys()],
-        matching: FxMap::default(),
-        updates: BTreeMap::new(),
+        ..Universe::default()
     };
     universe.read_rows(table);
     universe.read_predicates(table, stop);

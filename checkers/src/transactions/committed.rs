@@ -11,7 +11,7 @@ use super::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use std::collections::BTreeMap;
 
 /// The set of transactions that count as committed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Committed(Vec<bool>);
 
 impl Committed {

@@ -6,6 +6,7 @@
 //! are [`DependencyKind::Link`] and inherit that reason.
 
 use crate::graph;
+use crate::grouped::distinct;
 
 crate::named_enum! {
     /// The reason why one transaction (the first) comes before another (the second).
@@ -95,7 +96,7 @@ impl graph::Arc for Arc {
 }
 
 /// The edges of a graph that is being built.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Edges {
     list: Vec<(u32, Arc)>,
     nodes: u32,
@@ -253,9 +254,7 @@ impl Edges {
                 return None;
             }
         }
-        direct.sort_unstable();
-        direct.dedup();
-        Some(direct)
+        Some(distinct(direct))
     }
 
     /// Builds the graph. The edges of each node keep the order in which they were added.

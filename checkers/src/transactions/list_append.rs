@@ -61,7 +61,7 @@ impl LongestRead {
 }
 
 /// Everything inferred from the lists of a history.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Lists {
     pub(super) accesses: Accesses,
     pub(super) committed: Committed,
@@ -102,16 +102,8 @@ fn infer_in_shares(table: &Table, shares: usize, stop: &Stop<'_>) -> Lists {
         }
     };
     let of_share = |share: usize| {
-        let mut lists = Lists {
-            accesses: Accesses::default(),
-            committed: committed.clone(),
-            findings: Findings::default(),
-            edges: Edges::between(table.len()),
-            longest: Vec::new(),
-            has_unknown_order: false,
-            duplicated: BTreeSet::new(),
-            places: RefCell::default(),
-        };
+        let edges = Edges::between(table.len());
+        let mut lists = Lists { committed: committed.clone(), edges, ..Lists::default() };
         extend(&mut lists, share, share > 0);
         lists
     };

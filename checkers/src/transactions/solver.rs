@@ -21,6 +21,7 @@ mod tests;
 pub(super) use choices::{Choice, Literal, not};
 
 use crate::FxMap;
+use crate::grouped::distinct;
 
 /// The maximum number of literals and cycles in all clauses, which take a quarter of a gigabyte.
 const SIZE_MAX: usize = 1 << 26;
@@ -306,11 +307,4 @@ impl Solver {
         self.propagated = kept;
         theory.retract(level as usize);
     }
-}
-
-/// Sorts numbers and removes repetitions.
-pub(super) fn distinct(mut numbers: Vec<u32>) -> Vec<u32> {
-    numbers.sort_unstable();
-    numbers.dedup();
-    numbers
 }

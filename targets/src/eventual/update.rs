@@ -116,15 +116,13 @@ impl UpdateContext<'_> {
 
     /// Returns a value that replaces everything seen by `context`, or else by the quorum's cell.
     fn sibling(&self, value: Option<Value>, context: Option<Vector>, deps: Token) -> Cell {
-        let found = match self.found {
-            Some(Cell::Siblings(found)) => found.clone(),
+        let siblings_of = |cell: Option<&Cell>| match cell {
+            Some(Cell::Siblings(siblings)) => siblings.clone(),
             _ => Siblings::default(),
         };
+        let found = siblings_of(self.found);
         // Includes all own writes that are still valid: see the documentation of `siblings`.
-        let mut siblings = match self.own {
-            Some(Cell::Siblings(own)) => own.clone(),
-            _ => Siblings::default(),
-        };
+        let mut siblings = siblings_of(self.own);
         siblings.merge(&found);
         let context = context.unwrap_or_else(|| found.seen().clone());
         siblings.write(&context, self.node, self.stamp, value, deps);

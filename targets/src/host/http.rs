@@ -79,20 +79,17 @@ pub(super) async fn serve(listener: TcpListener, router: Router) {
 
 /// Passes a request to the node and waits for the response, as long as the client does.
 async fn request(State(server): State<Arc<ServerState>>, body: Bytes) -> Response {
+    let invalid =
+        |why: String| (StatusCode::BAD_REQUEST, format!("invalid request: {why}")).into_response();
     if nesting(&body) > NESTING_MAX {
-        let text = format!("invalid request: more than {NESTING_MAX} levels of nesting\n");
-        return (StatusCode::BAD_REQUEST, text).into_response();
+        return invalid(format!("more than {NESTING_MAX} levels of nesting\n"));
     }
     if has_reserved_name(&body) {
-        let text = format!("invalid request: no text may begin with {RESERVED}\n");
-        return (StatusCode::BAD_REQUEST, text).into_response();
+        return invalid(format!("no text may begin with {RESERVED}\n"));
     }
     let request = match (server.parse)(&body) {
         Ok(request) => request,
-        Err(error) => {
-            let text = format!("invalid request: {error}\n\n{}", server.help);
-            return (StatusCode::BAD_REQUEST, text).into_response();
-        }
+        Err(error) => return invalid(format!("{error}\n\n{}", server.help)),
     };
     let Ok(_permit) = server.waiting.try_acquire() else {
         let text = format!("too many pending requests ({REQUESTS_MAX})\n");

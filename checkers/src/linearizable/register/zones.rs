@@ -273,10 +273,8 @@ fn pairwise(zones: &[(ValueId, Zone)]) -> Result<(), Conflict> {
     let mut forward: Vec<Zone> =
         zones.iter().map(|(_, zone)| *zone).filter(Zone::is_forward).collect();
     forward.sort_unstable_by_key(|zone| zone.first_end);
-    for pair in forward.windows(2) {
-        if pair[1].first_end < pair[0].last_begin {
-            return Err(Conflict::Between { first: pair[0], second: pair[1] });
-        }
+    if let Some(pair) = forward.windows(2).find(|pair| pair[1].first_end < pair[0].last_begin) {
+        return Err(Conflict::Between { first: pair[0], second: pair[1] });
     }
     for (_, zone) in zones.iter().filter(|(_, zone)| !zone.is_forward()) {
         // Forward zones are disjoint here, so only the last one that starts earlier can contain

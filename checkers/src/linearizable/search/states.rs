@@ -1,5 +1,6 @@
 //! Interned states, identified by small numbers, and a cache of the steps between them.
 
+use crate::grouped::distinct;
 use crate::linearizable::call::Call;
 use crate::model::Model;
 use hashbrown::{HashMap, HashTable};
@@ -134,9 +135,7 @@ impl<'a> StepCache<'a> {
         if let Some(next) = self.known.get(&(state, class)) {
             return next.clone();
         }
-        let mut ids = self.steps.after(state, call);
-        ids.sort_unstable();
-        ids.dedup();
+        let ids = distinct(self.steps.after(state, call));
         let next = match ids.as_slice() {
             [] => Next::Nothing,
             [one] => Next::One(*one),

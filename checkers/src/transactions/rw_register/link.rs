@@ -8,7 +8,7 @@
 use super::Registers;
 use super::key::Key;
 use super::versions::{Order, SeenTimes};
-use crate::grouped::Grouped;
+use crate::grouped::{Grouped, distinct};
 use crate::transactions::graph::{DependencyKind, Edges, RangeTree};
 use crate::transactions::scratch::NONE;
 
@@ -20,9 +20,7 @@ pub(super) fn connect(key: &Key<'_>, order: &Order, registers: &mut Registers) {
     let visits = || key.visits.iter().filter_map(|visit| Some((visit.found?, visit.txn)));
     let readers = Readers::new(key.versions.len(), visits);
     let edges = &mut registers.edges;
-    let mut pairs = order.pairs.clone();
-    pairs.sort_unstable();
-    pairs.dedup();
+    let pairs = distinct(order.pairs.clone());
     for same in pairs.chunk_by(|a, b| a.0 == b.0) {
         replaced(key, &readers, same[0].0, same.iter().map(|pair| pair.1), edges);
     }

@@ -11,8 +11,9 @@ use super::order::{Edge, Grounds, NONE, Order};
 use super::problem::{Cause, Link, Problem};
 use super::{Options, greedy};
 use crate::FxMap;
+use crate::grouped::distinct;
 use crate::transactions::registers::{INITIAL, Node};
-use crate::transactions::solver::{Choice, Literal, Proposal, Solver, Theory, distinct, not};
+use crate::transactions::solver::{Choice, Literal, Proposal, Solver, Theory, not};
 use crate::transactions::stop::Stop;
 
 /// Success, or the literals of a conflict.

@@ -2,11 +2,11 @@
 
 use super::facts::Arc;
 use crate::evidence::Evidence;
+use crate::grouped::distinct;
 use crate::models::Model;
 use crate::transactions::cycles::classify;
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::options::CHECKER;
-use crate::transactions::solver::distinct;
 use crate::transactions::table::{KeyId, Table};
 use crate::verdict::Anomaly;
 use serde_json::{Map, json};

@@ -11,11 +11,9 @@ use super::cycle::{Cycle, forbidden};
 use super::facts::{Arc, NO_WRITER, ObservationKind, VersionFacts};
 use super::rule::Rule;
 use crate::FxMap;
-use crate::grouped::Grouped;
+use crate::grouped::{Grouped, distinct};
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::solver::{
-    Clause, Literal, Proposal, Solution, Solver, Theory, distinct, not,
-};
+use crate::transactions::solver::{Clause, Literal, Proposal, Solution, Solver, Theory, not};
 use crate::transactions::stop::Stop;
 
 /// The maximum number of dependencies, which take more than a gigabyte.
