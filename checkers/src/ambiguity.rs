@@ -135,11 +135,11 @@ fn wrapped_values(history: &History) -> Option<String> {
         let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
         items.extend(own.iter().filter(|it| !is_stored && !is_blank(it) && !is_plain(it)));
     }
-    let initial = history.initial();
-    items.retain(|it| *it != initial && !initial.as_items().unwrap_or_default().contains(it));
+    let initial: BTreeSet<_> = history.initial_items().filter(|it| !is_blank(it)).collect();
+    items.retain(|it| *it != history.initial() && !initial.contains(it));
     // A driver wraps all results, so a sample is enough.
     let sample = items.iter().step_by(items.len().checked_sub(1)? / 20 + 1);
-    let stored: BTreeMap<_, _> = stored.iter().map(|it| (words(it), *it)).collect();
+    let stored: BTreeMap<_, _> = stored.union(&initial).map(|it| (words(it), *it)).collect();
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
     let mut wrapped = sample.filter_map(|&item| {
         let (all, text) = (words(item), key_text(item) + " ");

@@ -349,7 +349,7 @@ fn hosts_of(event: EventView<'_>) -> impl Iterator<Item = String> {
 
 /// Returns the names in a value, which may be one node or several.
 fn names(value: Option<&Value>) -> BTreeSet<String> {
-    let values = value.into_iter().flat_map(|it| it.as_items().unwrap_or(std::slice::from_ref(it)));
+    let values = value.into_iter().flat_map(Value::items_or_self);
     let names = values.filter(|value| value.as_str().is_some() || value.as_int().is_some());
     names.map(final_phase::key_text).filter(|name| !name.is_empty()).collect()
 }

@@ -215,9 +215,15 @@ impl Value {
             || self.as_map().is_some_and(<[_]>::is_empty)
     }
 
-    /// Returns whether this is a map whose field `error` reports one.
+    /// Returns the items of a list or a set, or else the value itself.
+    pub(crate) fn items_or_self(&self) -> &[Value] {
+        self.as_items().unwrap_or(std::slice::from_ref(self))
+    }
+
+    /// Returns whether this is a map whose field `error` reports one. Go writes errors as `{}`.
     pub fn has_error(&self) -> bool {
-        self.get("error").is_some_and(|it| !it.is_null() && !it.is_default())
+        let is_blank = |it: &Value| it.is_null() || it.is_default() || it.is_empty_collection();
+        self.get("error").is_some_and(|it| it.as_map().is_some() || !is_blank(it))
     }
 
     /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]`

@@ -84,7 +84,8 @@ impl Form {
 /// Returns the result of a successful operation, given the value that a client process returned.
 /// The error describes the value that was expected.
 pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Result<Value, String> {
-    let is_no = returned.as_ref().is_some_and(means_no);
+    let status = returned.as_ref().map(status).unwrap_or_default();
+    let is_no = ["false", "f", "0"].contains(&status.as_str());
     match (workload, sent.f.as_str()) {
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
         ("once", "request") => return Ok(returned.unwrap_or_default()),
@@ -112,7 +113,8 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
         || ["watch", "echo", "place"].contains(&sent.f.as_str())
     {
         (is(&|returned| form.fits(returned)), form.describe().to_owned())
-    } else if CONDITIONAL.contains(&sent.f.as_str()) && returned == Some(false.into())
+    } else if is(&Value::has_error)
+        || CONDITIONAL.contains(&sent.f.as_str()) && is_no && status != "0"
         || matches!(sent.f.as_str(), "cas" | "acquire" | "insert")
             && is_no
             && *argument != Value::Int(0)
@@ -125,11 +127,11 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     returned.filter(|_| fits).ok_or(expected)
 }
 
-/// Checks whether a result is `false` or 0, also as a text or as the only column of a row.
-fn means_no(value: &Value) -> bool {
+/// Returns the text of a result, or of the only column of a row, in lower case.
+fn status(value: &Value) -> String {
     match (value.as_list(), value.as_map()) {
-        (Some([only]), _) | (_, Some([(_, only)])) => means_no(only),
-        _ => ["false", "f", "0"].contains(&key_text(value).to_lowercase().as_str()),
+        (Some([only]), _) | (_, Some([(_, only)])) => status(only),
+        _ => key_text(value).to_lowercase(),
     }
 }
 
@@ -190,11 +192,11 @@ mod tests {
         ("g2", "insert", "1", "0", Err("must be `fail`")),
         ("g2", "insert", "0", "0", Ok("0")),
         ("g2", "insert", "0", "[0]", Ok("0")),
-        ("queue", "enqueue", "1", "false", Err("must be `fail`")),
+        ("queue", "enqueue", "1", "[false]", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "false", Err("must be `fail`")),
-        ("lock", "acquire", "1", "false", Err("must be `fail`")),
+        ("lock", "acquire", "1", r#"{"error":"busy"}"#, Err("must be `fail`")),
         ("echo", "echo", "1", "2", Ok("2")),
         ("bank", "read", "null", r#"{"0":null}"#, Ok(r#"{"0":null}"#)),
         ("register", "read", "null", "17", Ok("17")),

@@ -32,9 +32,10 @@ fn reopen(events: &mut [Event], op: &OpView<'_>, unused: Process) {
 fn nulls<'a>(op: &OpView<'a>, name: &'a str) -> impl Iterator<Item = (usize, &'a Value)> + use<'a> {
     let mut written = BTreeSet::new();
     steps(op).into_iter().flatten().enumerate().filter_map(move |(at, step)| {
-        let [f, key, value] = step.as_list()? else { return None };
-        written.extend((f.as_str()? == "w" && !value.is_null()).then_some(key));
-        (f.as_str()? == name && value.is_null() && !written.contains(key)).then_some((at, key))
+        let [f, key, value @ ..] = step.as_list()? else { return None };
+        let is_null = value.iter().all(Value::is_null);
+        written.extend((f.as_str()? == "w" && !is_null).then_some(key));
+        (f.as_str()? == name && is_null && !written.contains(key)).then_some((at, key))
     })
 }
 
@@ -258,10 +259,14 @@ impl History {
 
     /// Returns the items of the initial value, and those of whole collections that were written.
     fn items_without_adds(&self) -> BTreeSet<&Value> {
-        let initial = self.initial();
-        let lists = initial.as_map().into_iter().flatten().map(|it| &it.1).chain([initial]);
-        let all = lists.chain(self.ops().filter(|op| op.verb() == "write").map(|op| op.input()));
-        all.flat_map(|it| it.as_items().unwrap_or(std::slice::from_ref(it))).collect()
+        let written = self.ops().filter(|op| op.verb() == "write").map(|op| op.input());
+        written.flat_map(Value::items_or_self).chain(self.initial_items()).collect()
+    }
+
+    /// Returns the initial value or its items, also those of each key.
+    pub(crate) fn initial_items(&self) -> impl Iterator<Item = &Value> {
+        let of_keys = self.initial().as_map().into_iter().flatten().map(|it| &it.1);
+        of_keys.chain([self.initial()]).flat_map(Value::items_or_self)
     }
 
     /// Returns the adds that were recorded as `ok`, with their results.

@@ -17,7 +17,7 @@ pub fn check(history: &History) -> CheckerReport {
             matches!(id.get("type").and_then(Value::as_str), Some("generate_ok" | "error"));
         let id = if is_body { id.get("id").unwrap_or(&Value::Null) } else { id };
         let earlier = *first.entry((op.key(), id)).or_insert(op);
-        if matches!(id, Value::Null | Value::Bool(_)) {
+        if matches!(id, Value::Null | Value::Bool(_)) || id.has_error() {
             findings.undecided(|| format!("the generate at event {} has no id", op.invoke.index));
         } else if earlier.position != op.position {
             findings.add("duplicate-id", [earlier, op], || {

@@ -151,14 +151,10 @@ pub(crate) fn unclear_tokens(
     let is_granted =
         |op: &OpView<'_>| matches!((op.output(), lock_input(op)), (Some(_), Ok(Some(_))));
     let numbers = || acquires().filter_map(|op| op.output()?.as_int());
-    // A number can only be that of the holder if its acquire overlaps another operation.
-    let is_alone = |op: &OpView<'_>| {
-        let is_over = |it: OpView<'_>| it.outcome != EventType::Info && it.precedes(op);
-        group.ops().all(|it| it.position == op.position || is_over(it) || op.precedes(&it))
-    };
+    let is_positive = |op: OpView<'_>| op.output().and_then(Value::as_int) > Some(0);
     let is_suspect = is_violation
-        || fall.is_some_and(|(ops, _)| !ops.iter().all(is_alone))
-            && acquires().filter_map(|op| op.output()).all(|it| it.as_int() > Some(0));
+        || fall.is_some_and(|(ops, _)| ops.iter().all(|op| may_name_holder(group, op)))
+            && acquires().filter(is_granted).all(is_positive);
     if is_suspect && let Some(why) = unclear_acquires(group, shared) {
         return Some(why);
     }
@@ -198,11 +194,19 @@ pub(crate) fn unclear_tokens(
     let differ = || numbers().min() != numbers().max();
     // No status has a fraction, or needs more than 64 bits.
     let is_small = |op: &OpView<'_>| matches!(op.output(), Some(Value::Int(_)));
-    let falls = fall.is_some_and(|(ops, _)| ops.iter().all(is_small));
+    let is_code = |op: &OpView<'_>| matches!(op.output(), Some(Value::Int(..=0)));
+    let falls = fall.is_some_and(|(ops, _)| ops.iter().all(is_small) || ops.iter().any(is_code));
     let matters = || if is_violation { differ() } else { falls };
     let why = "acquires return numbers that may be a status or a fencing token; record a status \
                as true or false";
     (may_be_status && matters()).then(|| why.to_owned())
+}
+
+/// Returns whether an acquire returned its own client, or overlaps an operation of another holder.
+fn may_name_holder(group: &KeyGroup<'_>, op: &OpView<'_>) -> bool {
+    let is_over = |it: OpView<'_>| it.outcome != EventType::Info && it.precedes(op);
+    op.output().is_some_and(|result| repeats(&(result, *op)))
+        || group.ops().any(|it| it.position != op.position && !is_over(it) && !op.precedes(&it))
 }
 
 /// Returns whether a result has a number as text, or in a list or a map, where nothing checks it.

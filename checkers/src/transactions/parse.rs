@@ -406,7 +406,7 @@ fn repeats(input: &Value, items: &[Value]) -> bool {
     let Some(invoked) = input.as_list().filter(|invoked| !invoked.is_empty()) else { return true };
     let same = |(a, b): (&Value, &Value)| match (a.as_list(), b.as_list()) {
         (Some(a), Some(b)) if std::ptr::eq(a, b) => true,
-        (Some([name, key, ..]), Some([other, same_key, Value::Null]))
+        (Some([name, key, ..]), Some([other, same_key] | [other, same_key, Value::Null]))
             if matches!((name.as_str(), other.as_str()), (Some("w" | "delete"), Some("r"))) =>
         {
             key == same_key

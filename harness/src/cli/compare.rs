@@ -283,13 +283,13 @@ fn revealed_options(plans: &[(Plan, Option<TargetFile>)]) -> Vec<String> {
 }
 
 /// Runs all targets, each with and without faults. The first run generates the operations, and
-/// those with its workload options and clients repeat them if they can. The rest have its seed.
+/// those with its workload options and nodes repeat them if they can. The rest have its seed.
 fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
     let names: Vec<String> = runs.iter().map(|run| name_of(&run.plan, &runs)).collect();
     let (mut columns, mut scripts) = (Vec::new(), BTreeMap::<_, Option<Script>>::new());
     for (mut run, name) in runs.into_iter().zip(names) {
         let script =
-            scripts.entry((run.plan.workload_options.clone(), run.plan.concurrency)).or_default();
+            scripts.entry((run.plan.workload_options.clone(), run.plan.nodes)).or_default();
         run.plan.script.clone_from(script);
         let file = run.subject.file().cloned();
         let (done, mut column, consistent) = carry_out(args, run, Some(&name))?;

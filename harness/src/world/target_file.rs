@@ -48,15 +48,12 @@ const FOLLOWER_HINT: &str = "\nEvery node must serve reads. If this one is a fol
 /// Deletes the keys of a run from a database that was running before. Uses a new client, because
 /// those of the run no longer exist, and a new thread, because the caller may belong to a runtime.
 fn delete_keys(deployment: &Deployment, run_keys: &RunKeys) -> Result<(), String> {
-    let nodes = deployment.members();
     let delete = || {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
-        let Some(client) = builtin::Client::of(deployment, nodes, Some(run_keys))? else {
-            return Ok(());
-        };
-        let deleted =
-            runtime.block_on(async { timeout(DELETE_MAX, client.delete_keys(nodes[0])).await });
+        let client = builtin::Client::of(deployment, deployment.members(), Some(run_keys))?;
+        let Some(client) = client else { return Ok(()) };
+        let deleted = runtime.block_on(async { timeout(DELETE_MAX, client.delete_keys()).await });
         let deleted = deleted.unwrap_or_else(|_| Err(format!("no answer within {DELETE_MAX:?}")));
         // Does not wait for tasks that hang, such as the search for a host name.
         runtime.shutdown_background();

@@ -203,9 +203,15 @@ impl Client {
     }
 
     /// Deletes the keys of this run from a database that existed before.
-    pub async fn delete_keys(&self, node: NodeId) -> Result<(), String> {
+    pub async fn delete_keys(&self) -> Result<(), String> {
         let Some(run_keys) = &self.run_keys else { return Ok(()) };
-        Ok(self.take(self.writer(node), self.limit).await?.delete(run_keys).await?)
+        let delete = async |node| self.take(node, self.limit).await?.delete(run_keys).await;
+        let mut first = None;
+        for node in self.urls.keys() {
+            let Err(error) = delete(self.writer(*node)).await else { return Ok(()) };
+            first.get_or_insert(error);
+        }
+        Ok(first.map_or(Ok(()), Err)?)
     }
 }
 
