@@ -62,18 +62,12 @@ impl Workload for Lock {
     }
 
     fn encode(&self, invocation: &Invocation, session: Session) -> Request {
-        let Some(holder) = invocation.value.as_int() else {
-            return kv::encode(invocation, session);
-        };
-        let key = format!("{}.lock", invocation.key_name());
-        match &*invocation.f {
-            "acquire" => {
-                let lease_ms = self.lease_ms;
-                Request::Lock(lock::Request::Acquire { key, holder, lease_ms })
-            }
-            "release" => Request::Lock(lock::Request::Release { key, holder }),
-            _ => kv::encode(invocation, session),
-        }
+        let (key, lease_ms) = (format!("{}.lock", invocation.key_name()), self.lease_ms);
+        Request::Lock(match (&*invocation.f, invocation.value.as_int()) {
+            ("acquire", Some(holder)) => lock::Request::Acquire { key, holder, lease_ms },
+            ("release", Some(holder)) => lock::Request::Release { key, holder },
+            _ => return kv::encode(invocation, session),
+        })
     }
 
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {

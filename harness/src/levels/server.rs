@@ -2,7 +2,7 @@
 
 use crate::plan::catalog::ExternalTarget;
 use crate::usage::{usage_error, with_sources};
-use crate::world::cluster::{Cluster, node_folder};
+use crate::world::cluster::Cluster;
 use crate::world::external::deployment::Deployment;
 use crate::world::external::scratch::Scratch;
 use anyhow::Result;
@@ -27,7 +27,6 @@ impl Server {
         options: BTreeMap<String, String>,
     ) -> Result<Server> {
         let folder = Scratch::new()?;
-        std::fs::create_dir_all(node_folder(folder.path(), NodeId(1)))?;
         let deployment =
             Deployment::new(target.file.clone(), options, &[NodeId(1)], folder.path(), Seed(0))?;
         let (exits, _) = mpsc::unbounded_channel();

@@ -135,9 +135,6 @@ impl ClientThreads {
     /// Waits for the next event, but not longer than until the given time.
     pub(super) fn poll(&self, until: Nanos) -> Option<WorldEvent> {
         let wait = until.0.saturating_sub(self.now().0);
-        if wait == 0 {
-            return self.events.try_recv().ok();
-        }
         self.events.recv_timeout(Duration::from_nanos(wait)).ok()
     }
 }

@@ -25,6 +25,7 @@ pub type Rows = Vec<Vec<String>>;
 
 /// The reason why a statement has no result.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}{}", .state.as_ref().map(|it| format!(" (SQLSTATE {it})")).unwrap_or_default())]
 pub struct SqlError {
     /// The message of the server or of the connection.
     pub message: String,
@@ -36,13 +37,6 @@ pub struct SqlError {
     pub(super) is_refusal: bool,
     /// Whether every retry would fail the same way.
     pub is_permanent: bool,
-}
-
-impl std::fmt::Display for SqlError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.message)?;
-        self.state.iter().try_for_each(|state| write!(f, " (SQLSTATE {state})"))
-    }
 }
 
 impl SqlError {
