@@ -135,7 +135,8 @@ fn wrapped_values(history: &History) -> Option<String> {
         let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
         items.extend(own.iter().filter(|it| !is_stored && !is_blank(it) && !is_plain(it)));
     }
-    let initial: BTreeSet<_> = history.initial_items().filter(|it| !is_blank(it)).collect();
+    let initial = history.initial_items().filter(|it| !is_blank(it) && !stored.is_empty());
+    let initial: BTreeSet<_> = initial.collect();
     items.retain(|it| *it != history.initial() && !initial.contains(it));
     // A driver wraps all results, so a sample is enough.
     let sample = items.iter().step_by(items.len().checked_sub(1)? / 20 + 1);

@@ -130,7 +130,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
 /// Returns the text of a result, or of the only column of a row, in lower case.
 fn status(value: &Value) -> String {
     match (value.as_list(), value.as_map()) {
-        (Some([only]), _) | (_, Some([(_, only)])) => status(only),
+        (Some([only]), _) | (_, Some([(_, only)])) if value.get("error").is_none() => status(only),
         _ => key_text(value).to_lowercase(),
     }
 }
@@ -179,7 +179,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 43] = [
+    const ANSWERS: [Row; 44] = [
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),
@@ -227,6 +227,7 @@ mod tests {
         ("lock", "write", "3", "false", Err("must be `fail`")),
         ("lock", "write", "3", "0", Err("must be `fail`")),
         ("set", "remove", "3", "false", Ok("false")),
+        ("set", "remove", "3", r#"{"error":0}"#, Ok("3")),
         ("watch", "watch", "3", "null", Err("[[revision,")),
         ("watch", "watch", "3", r#"[[3,[["k","1",3]]]]"#, Err("[key,number,")),
     ];

@@ -425,9 +425,7 @@ fn collect<'a>(
     let output = if is_transaction(op) { Some(best_event(op).value()) } else { op.output() };
     let output = output.unwrap_or(op.input());
     // Transactions can be called `read` and `write` too, as in `long-fork`.
-    let step = output.as_list().and_then(|steps| steps.first()?.as_list());
-    let is_txn = matches!(step, Some([name, _, _]) if matches!(name.as_str(), Some("r" | "w")));
-    match if is_txn { "txn" } else { op.verb() } {
+    match if is_transaction(op) { "txn" } else { op.verb() } {
         "read" if !may_read => {}
         "read" if has_lists || output.as_items().is_none() => add(None, output, false),
         "write" => add(None, op.input(), true),

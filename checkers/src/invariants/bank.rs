@@ -255,8 +255,9 @@ fn check_read(
 ) -> Option<i128> {
     let end = op.complete.unwrap_or(op.invoke).index;
     let explain = |what: String| format!("{what}. This is the result of {}.", describe(&op));
-    let Some(balances) = balances_of(balances) else {
-        findings.undecided(|| format!("event {end} returned {balances}, which is not a map"));
+    let is_nested = |it: &(Value, Value)| it.1.as_items().is_some() || it.1.as_map().is_some();
+    let Some(balances) = balances_of(balances).filter(|it| !it.iter().any(is_nested)) else {
+        findings.undecided(|| format!("event {end} returned {balances} instead of balances"));
         return None;
     };
     if may_be_empty && balances.iter().all(|(_, balance)| *balance == Value::Null) {
@@ -383,7 +384,7 @@ mod tests {
         for (values, why) in [
             (&[r#"{"a":0.5}"#][..], "event 1 shows 0.5 in account \"a\""),
             (&[r#"{"a":1}"#, r#"{"a":0.5}"#], "event 3 shows 0.5 in account \"a\""),
-            (&["5"], "event 1 returned 5, which is not a map"),
+            (&["5"], "event 1 returned 5 instead of balances"),
         ] {
             let report = reads(values);
             assert_eq!(report.valid, Valid::Unknown);

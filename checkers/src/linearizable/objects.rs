@@ -151,10 +151,8 @@ pub(crate) fn unclear_tokens(
     let is_granted =
         |op: &OpView<'_>| matches!((op.output(), lock_input(op)), (Some(_), Ok(Some(_))));
     let numbers = || acquires().filter_map(|op| op.output()?.as_int());
-    let is_positive = |op: OpView<'_>| op.output().and_then(Value::as_int) > Some(0);
-    let is_suspect = is_violation
-        || fall.is_some_and(|(ops, _)| ops.iter().all(|op| may_name_holder(group, op)))
-            && acquires().filter(is_granted).all(is_positive);
+    let is_contended = fall.is_some_and(|(ops, _)| ops.iter().all(|op| may_name_holder(group, op)));
+    let is_suspect = is_violation || is_contended && numbers().min() > Some(0);
     if is_suspect && let Some(why) = unclear_acquires(group, shared) {
         return Some(why);
     }
@@ -194,19 +192,21 @@ pub(crate) fn unclear_tokens(
     let differ = || numbers().min() != numbers().max();
     // No status has a fraction, or needs more than 64 bits.
     let is_small = |op: &OpView<'_>| matches!(op.output(), Some(Value::Int(_)));
-    let is_code = |op: &OpView<'_>| matches!(op.output(), Some(Value::Int(..=0)));
-    let falls = fall.is_some_and(|(ops, _)| ops.iter().all(is_small) || ops.iter().any(is_code));
+    let falls = fall.is_some_and(|it| it.0.iter().all(is_small) || numbers().any(|it| it <= 0));
     let matters = || if is_violation { differ() } else { falls };
     let why = "acquires return numbers that may be a status or a fencing token; record a status \
                as true or false";
     (may_be_status && matters()).then(|| why.to_owned())
 }
 
-/// Returns whether an acquire returned its own client, or overlaps an operation of another holder.
+/// Returns whether an acquire returned its own client, or another one may have held the lock.
 fn may_name_holder(group: &KeyGroup<'_>, op: &OpView<'_>) -> bool {
     let is_over = |it: OpView<'_>| it.outcome != EventType::Info && it.precedes(op);
+    let others = group.ops().filter(|it| it.position != op.position && !op.precedes(it));
+    let others = others.filter(|it| it.outcome != EventType::Fail);
+    let last: BTreeMap<_, _> = others.map(|it| (it.process(), it)).collect();
     op.output().is_some_and(|result| repeats(&(result, *op)))
-        || group.ops().any(|it| it.position != op.position && !is_over(it) && !op.precedes(&it))
+        || last.into_values().any(|it| it.verb() != "release" || !is_over(it))
 }
 
 /// Returns whether a result has a number as text, or in a list or a map, where nothing checks it.
@@ -270,8 +270,10 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
         && (matches!(first, Value::Null | Value::Int(0))
             || first.is_ok()
             || group.ops().any(|op| op.verb() == "release"));
-    let zero = &Value::Int(0);
-    let is_token = |(at, it): (usize, &Value)| it.is_number() && it > zero || (at, it) == (0, zero);
+    let is_token = |(at, it): (usize, &Value)| match it.as_int() {
+        Some(number) => number > 0 || (at, number) == (0, 0),
+        None => it.is_number() && it.min(first) > &Value::Int(0),
+    };
     // Words for a status repeat or differ in length, unless there are only two answers.
     let length = first.as_str().map(str::len);
     let are_identifiers = distinct == done.len()

@@ -53,7 +53,8 @@ fn delete_keys(deployment: &Deployment, run_keys: &RunKeys) -> Result<(), String
         let runtime = runtime.map_err(|error| error.to_string())?;
         let client = builtin::Client::of(deployment, deployment.members(), Some(run_keys))?;
         let Some(client) = client else { return Ok(()) };
-        let deleted = runtime.block_on(async { timeout(DELETE_MAX, client.delete_keys()).await });
+        let deleted =
+            runtime.block_on(async { timeout(DELETE_MAX, client.delete_keys(DELETE_MAX)).await });
         let deleted = deleted.unwrap_or_else(|_| Err(format!("no answer within {DELETE_MAX:?}")));
         // Does not wait for tasks that hang, such as the search for a host name.
         runtime.shutdown_background();

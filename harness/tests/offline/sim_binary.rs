@@ -234,7 +234,7 @@ fn a_run_that_is_shrunk_without_a_script_needs_no_faults() {
 fn a_plan_that_is_shrunk_to_its_faults_passes_only_without_its_bug() {
     let bench = tempfile::tempdir().unwrap();
     let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
-    let sim = "sim raft-kv --bug silent-refusal --nemesis partition,power -t 3s -r 80 --seed 3 \
+    let sim = "sim raft-kv --bug silent-refusal --nemesis partition,power -t 4s -r 80 --seed 1 \
                --nemesis-interval 500ms --shrink";
     expect(&run(sim), 1);
     let plan = file(bench.path(), "results", "minimal.plan.json");

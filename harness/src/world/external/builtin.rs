@@ -202,11 +202,11 @@ impl Client {
         Some(status)
     }
 
-    /// Deletes the keys of this run from a database that existed before.
-    pub async fn delete_keys(&self) -> Result<(), String> {
+    /// Deletes the keys of this run at the first node that allows it. All nodes share `time`.
+    pub async fn delete_keys(&self, time: Duration) -> Result<(), String> {
         let Some(run_keys) = &self.run_keys else { return Ok(()) };
-        let delete = async |node| self.take(node, self.limit).await?.delete(run_keys).await;
-        let mut first = None;
+        let (limit, mut first) = (self.limit.min(time / self.urls.len() as u32), None);
+        let delete = async |node| self.take(node, limit).await?.delete(run_keys).await;
         for node in self.urls.keys() {
             let Err(error) = delete(self.writer(*node)).await else { return Ok(()) };
             first.get_or_insert(error);
