@@ -320,11 +320,6 @@ impl History {
         !self.tables.keys.items.is_empty()
     }
 
-    /// Groups the client operations by key, in O(n) time and with 4 bytes for each operation.
-    pub fn by_key(&self) -> Partition<'_> {
-        Partition::by_key(self)
-    }
-
     #[inline]
     fn is_completion(&self, row: &Row) -> bool {
         match row.body.kind() {

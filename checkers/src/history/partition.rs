@@ -29,30 +29,32 @@ pub struct KeyGroup<'a> {
     history: &'a History,
 }
 
-impl<'a> Partition<'a> {
-    pub(super) fn by_key(history: &'a History) -> Partition<'a> {
+impl History {
+    /// Groups the client operations by key, in O(n) time and with 4 bytes for each operation.
+    pub fn by_key(&self) -> Partition<'_> {
         // The tables keep equal keys apart if they are written differently, as `1` and `1.0` are.
         let mut numbers: FxMap<Option<&Value>, u32> = FxMap::default();
         let mut keys = Vec::new();
-        let stored = history.tables.keys.items.len();
-        let stored_key =
-            |op: &Operation| stored.min(history.rows[op.invoke.0 as usize].link as usize);
+        let stored = self.tables.keys.items.len();
+        let stored_key = |op: &Operation| stored.min(self.rows[op.invoke.0 as usize].link as usize);
         let mut number_of = vec![NONE; stored + 1];
-        for (position, operation) in history.operations.iter().enumerate() {
+        for (position, operation) in self.operations.iter().enumerate() {
             let number = &mut number_of[stored_key(operation)];
             if *number == NONE {
-                let key = history.op(position).key();
+                let key = self.op(position).key();
                 *number = *numbers.entry(key).or_insert_with(|| {
                     keys.push(key);
                     keys.len() as u32 - 1
                 });
             }
         }
-        let positions = || history.operations.iter().map(|op| number_of[stored_key(op)]).zip(0..);
+        let positions = || self.operations.iter().map(|op| number_of[stored_key(op)]).zip(0..);
         let positions = Grouped::new(keys.len(), positions);
-        Partition { history, keys, positions }
+        Partition { history: self, keys, positions }
     }
+}
 
+impl Partition<'_> {
     /// Returns the number of keys. Operations without a key count as one key.
     pub fn len(&self) -> usize {
         self.keys.len()

@@ -43,10 +43,8 @@ impl OrSet {
     #[must_use]
     pub fn remove(&self, element: &str, at: u64) -> OrSet {
         let tags = self.adds.get(element).into_iter().flatten();
-        OrSet {
-            adds: BTreeMap::new(),
-            removed: tags.map(|tag| RemovedTag { tag: *tag, at }).collect(),
-        }
+        let removed = tags.map(|tag| RemovedTag { tag: *tag, at }).collect();
+        OrSet { removed, ..OrSet::default() }
     }
 
     pub(super) fn merge(&mut self, other: &OrSet) {

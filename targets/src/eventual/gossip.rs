@@ -36,9 +36,8 @@ impl Detector {
 
     /// Records a message from a node.
     pub(super) fn record_message(&mut self, node: NodeId) {
-        let ticks = self.ticks;
         if let Some((_, tick)) = self.heard.get_mut(&node) {
-            *tick = ticks;
+            *tick = self.ticks;
         }
     }
 

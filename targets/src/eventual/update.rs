@@ -105,17 +105,18 @@ impl UpdateContext<'_> {
 
     fn register(&self, value: Option<Value>, context: Option<&str>) -> Result<Cell, String> {
         let deps = self.token.cloned().unwrap_or_default();
-        if self.resolve != Resolve::VectorClock {
-            return Ok(Cell::Lww(Lww { stamp: self.stamp, value, deps }));
-        }
         let context: Option<Vector> = context
+            .filter(|_| self.resolve == Resolve::VectorClock)
             .map(|text| serde_json::from_str(text).map_err(|_| "invalid context".to_owned()))
             .transpose()?;
-        Ok(self.sibling(value, context, deps))
+        Ok(self.overwrite(value, context, deps))
     }
 
     /// Returns a value that replaces everything seen by `context`, or else by the quorum's cell.
-    fn sibling(&self, value: Option<Value>, context: Option<Vector>, deps: Token) -> Cell {
+    fn overwrite(&self, value: Option<Value>, context: Option<Vector>, deps: Token) -> Cell {
+        if self.resolve != Resolve::VectorClock {
+            return Cell::Lww(Lww { stamp: self.stamp, value, deps });
+        }
         let siblings_of = |cell: Option<&Cell>| match cell {
             Some(Cell::Siblings(siblings)) => siblings.clone(),
             _ => Siblings::default(),
@@ -162,16 +163,13 @@ impl UpdateContext<'_> {
         let mut elements = elements(self.found);
         change(&mut elements);
         let value = Some(Value::Array(values(&elements)?));
-        Ok(match self.resolve {
-            Resolve::VectorClock => self.sibling(value, None, Token::default()),
-            _ => Cell::Lww(Lww { stamp: self.stamp, value, deps: Token::default() }),
-        })
+        Ok(self.overwrite(value, None, Token::default()))
     }
 
     fn increment(&self, by: i64) -> Option<Cell> {
         if self.resolve == Resolve::Lww {
             let value = Some(Value::from(count(self.found).checked_add(by)?));
-            return Some(Cell::Lww(Lww { stamp: self.stamp, value, deps: Token::default() }));
+            return Some(self.overwrite(value, None, Token::default()));
         }
         let mut counter = match self.own {
             Some(Cell::Counter(own)) => own.clone(),

@@ -94,20 +94,15 @@ pub enum Route {
 }
 
 /// The state after a prefix of the log. A copy of it is a snapshot.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct State<M: StateMachine> {
     /// The last index of the prefix.
     pub applied: Index,
     /// The state machine.
     pub machine: M,
-    pub(crate) sessions: Sessions<M::Response>,
-}
-
-impl<M: StateMachine> Default for State<M> {
-    fn default() -> Self {
-        State { applied: Index(0), machine: M::default(), sessions: Sessions::default() }
-    }
+    // With `M::Response`, the derive would require a default response.
+    pub(crate) sessions: Sessions<<M as StateMachine>::Response>,
 }
 
 impl<M: StateMachine> State<M> {
