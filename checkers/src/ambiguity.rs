@@ -48,7 +48,7 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
 
 /// Returns the histories in which some results mean something else, each with the reason.
 pub fn other_results(history: &History) -> Vec<(History, String)> {
-    let refused = history.with_refused_adds().into_iter().chain(history.with_nulls_open());
+    let refused = history.with_refused_adds().into_iter().chain(history.with_refusals_open());
     let refused = refused.map(|(reading, op)| {
         let (f, index, result) = (op.f(), op.invoke.index, op.output().unwrap_or(op.input()));
         let why = format!(
@@ -61,7 +61,7 @@ pub fn other_results(history: &History) -> Vec<(History, String)> {
     let deleted =
         |it: &History| it.with_default_as_null().map(|(it, default)| (it, missing_key(&default)));
     let mut results: Vec<_> = refused.collect();
-    let open = |(it, why): &(History, String)| Some((it.with_nulls_open()?.0, why.clone()));
+    let open = |(it, why): &(History, String)| Some((it.with_refusals_open()?.0, why.clone()));
     results.extend(results.iter().filter_map(open).collect::<Vec<_>>());
     let all_deleted = [history].into_iter().chain(results.iter().map(|it| &it.0));
     results.extend(all_deleted.filter_map(deleted).collect::<Vec<_>>());
@@ -135,12 +135,14 @@ fn wrapped_values(history: &History) -> Option<String> {
         let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
         items.extend(own.iter().filter(|it| !is_stored && !is_blank(it) && !is_plain(it)));
     }
-    let initial = history.initial_items().filter(|it| !is_blank(it) && !stored.is_empty());
-    let initial: BTreeSet<_> = initial.collect();
+    let initial: BTreeSet<_> = history.initial_items().collect();
     items.retain(|it| *it != history.initial() && !initial.contains(it));
     // A driver wraps all results, so a sample is enough.
     let sample = items.iter().step_by(items.len().checked_sub(1)? / 20 + 1);
-    let stored: BTreeMap<_, _> = stored.union(&initial).map(|it| (words(it), *it)).collect();
+    let is_alike =
+        |it: &&&Value| !is_blank(it) && stored.first().is_some_and(|one| one.kind() == it.kind());
+    let stored: BTreeMap<_, _> =
+        initial.iter().filter(is_alike).chain(&stored).map(|it| (words(it), *it)).collect();
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
     let mut wrapped = sample.filter_map(|&item| {
         let (all, text) = (words(item), key_text(item) + " ");

@@ -234,7 +234,7 @@ fn likely_beginnings(
     needs_reads: bool,
 ) -> Option<(History, Vec<(History, String)>)> {
     // Afterwards, a refused write of a default value would look like a delete.
-    let open = history.with_nulls_open();
+    let open = history.with_refusals_open();
     if let Some((assumed, default)) =
         open.as_ref().map_or(history, |it| &it.0).with_default_as_null()
     {

@@ -5,8 +5,8 @@ use crate::feed;
 use crate::generator::Invocation;
 use quorate_checkers::{final_phase::key_text, value::Value};
 
-/// The operations that take effect only if a condition holds.
-const CONDITIONAL: [&str; 5] = ["cas", "acquire", "transfer", "insert", "enqueue"];
+/// The operations that take effect only if a condition holds, or that a database may refuse.
+const CONDITIONAL: [&str; 7] = ["cas", "acquire", "transfer", "insert", "enqueue", "write", "add"];
 
 /// The form of a value that an operation reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,6 +129,8 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
 
 /// Returns the text of a result, or of the only column of a row, in lower case.
 fn status(value: &Value) -> String {
+    // Cassandra and etcd answer with one of these fields beside others.
+    let value = ["applied", "succeeded"].iter().find_map(|it| value.get(it)).unwrap_or(value);
     match (value.as_list(), value.as_map()) {
         (Some([only]), _) | (_, Some([(_, only)])) if value.get("error").is_none() => status(only),
         _ => key_text(value).to_lowercase(),
@@ -195,7 +197,7 @@ mod tests {
         ("queue", "enqueue", "1", "[false]", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),
-        ("register", "cas", "[1,2]", "false", Err("must be `fail`")),
+        ("register", "cas", "[1,2]", r#"{"applied":false,"value":3}"#, Err("must be `fail`")),
         ("lock", "acquire", "1", r#"{"error":"busy"}"#, Err("must be `fail`")),
         ("echo", "echo", "1", "2", Ok("2")),
         ("bank", "read", "null", r#"{"0":null}"#, Ok(r#"{"0":null}"#)),
@@ -224,7 +226,7 @@ mod tests {
         ("watch", "put", r#"[["k",1]]"#, r#"[7,[["k",1]]]"#, Ok(r#"[7,[["k",1]]]"#)),
         ("watch", "put", r#"[["k",1]]"#, "null", Err("[revision,")),
         ("lock", "acquire", "3", "0", Err("must be `fail`")),
-        ("lock", "write", "3", "false", Err("must be `fail`")),
+        ("register", "write", "3", "false", Err("must be `fail`")),
         ("lock", "write", "3", "0", Err("must be `fail`")),
         ("set", "remove", "3", "false", Ok("false")),
         ("set", "remove", "3", r#"{"error":0}"#, Ok("3")),

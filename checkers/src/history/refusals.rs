@@ -1,7 +1,7 @@
 //! Results that may mean something else: statuses of adds that were refused although they were
 //! recorded as `ok`, default values that mean a missing key, and deletes that found nothing.
 
-use super::{ADDS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
+use super::{ADDS, ASKS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
 use crate::linearizable::{Returns, last_pieces, refusal, returns, strip_any, success};
 use crate::transactions::steps;
 use crate::value::Value;
@@ -41,9 +41,9 @@ fn nulls<'a>(op: &OpView<'a>, name: &'a str) -> impl Iterator<Item = (usize, &'a
 
 impl History {
     /// Returns a history in which the updates that returned `null` have an unknown outcome, and one
-    /// of them. Returns `None` unless others returned a status or a sum, as after a `SET NX` of
-    /// Redis.
-    pub fn with_nulls_open(&self) -> Option<(History, OpView<'_>)> {
+    /// of them. That needs others with a status or a sum, as after a `SET NX` of Redis. Changes
+    /// that returned an error are always among them.
+    pub fn with_refusals_open(&self) -> Option<(History, OpView<'_>)> {
         let adds = |op: &OpView<'_>| ADDS.contains(&op.verb());
         // A delete has no argument, and nothing to refuse.
         let sets = |op: &OpView<'_>| matches!(op.verb(), "write" | "cas") && !op.input().is_null();
@@ -54,11 +54,14 @@ impl History {
                 || adds(op) && success(op) == Some(true)
         };
         let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
-        let open = updates().filter(|op| {
-            (names.contains(op.f()) || op.verb() == "cas" && !names.is_empty())
-                && op.output().is_some_and(Value::is_null)
-        });
-        let open: Vec<_> = open.collect();
+        let is_open = |op: &OpView<'_>| match op.output() {
+            Some(Value::Null) if adds(op) || sets(op) => {
+                names.contains(op.f()) || op.verb() == "cas" && !names.is_empty()
+            }
+            Some(it) => it.has_error() && it != op.input() && !ASKS.contains(&op.verb()),
+            None => false,
+        };
+        let open: Vec<_> = self.ops().filter(is_open).collect();
         let (first, mut events) = (*open.first()?, self.events().to_vec());
         for (op, unused) in open.iter().zip(self.unused_processes()) {
             reopen(&mut events, op, unused);

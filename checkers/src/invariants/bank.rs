@@ -241,7 +241,7 @@ fn balances_of(result: &Value) -> Option<Cow<'_, [(Value, Value)]>> {
     match result {
         Value::Null => Some(Cow::default()),
         Value::List(balances) => Some(Cow::Owned(numbered(balances))),
-        other => other.as_map().filter(|_| !other.has_error()).map(Cow::Borrowed),
+        other => other.as_map().filter(|_| other.get("error").is_none()).map(Cow::Borrowed),
     }
 }
 

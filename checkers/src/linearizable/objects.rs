@@ -203,7 +203,7 @@ pub(crate) fn unclear_tokens(
 fn may_name_holder(group: &KeyGroup<'_>, op: &OpView<'_>) -> bool {
     let is_over = |it: OpView<'_>| it.outcome != EventType::Info && it.precedes(op);
     let others = group.ops().filter(|it| it.position != op.position && !op.precedes(it));
-    let others = others.filter(|it| it.outcome != EventType::Fail);
+    let others = others.filter(|it| matches!(lock_input(it), Ok(Some(_))));
     let last: BTreeMap<_, _> = others.map(|it| (it.process(), it)).collect();
     op.output().is_some_and(|result| repeats(&(result, *op)))
         || last.into_values().any(|it| it.verb() != "release" || !is_over(it))

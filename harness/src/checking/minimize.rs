@@ -24,7 +24,7 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let assumed = as_checked(history, request, verdict);
     let history = assumed.as_ref().unwrap_or(history);
     // A part may lack the statuses which show that `null` can be a refusal.
-    let open = history.with_nulls_open().filter(|_| !request.starts_empty);
+    let open = history.with_refusals_open().filter(|_| !request.starts_empty);
     let history = open.as_ref().map_or(history, |it| &it.0);
     if let Some(smallest) = despite_first_reads(history, request, verdict, &stop) {
         return Some(smallest);

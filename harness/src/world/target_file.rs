@@ -28,7 +28,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 /// How long the first operation of a client may take to succeed. Nodes may accept connections
 /// before they can serve.
@@ -53,9 +53,7 @@ fn delete_keys(deployment: &Deployment, run_keys: &RunKeys) -> Result<(), String
         let runtime = runtime.map_err(|error| error.to_string())?;
         let client = builtin::Client::of(deployment, deployment.members(), Some(run_keys))?;
         let Some(client) = client else { return Ok(()) };
-        let deleted =
-            runtime.block_on(async { timeout(DELETE_MAX, client.delete_keys(DELETE_MAX)).await });
-        let deleted = deleted.unwrap_or_else(|_| Err(format!("no answer within {DELETE_MAX:?}")));
+        let deleted = runtime.block_on(client.delete_keys(DELETE_MAX));
         // Does not wait for tasks that hang, such as the search for a host name.
         runtime.shutdown_background();
         deleted

@@ -24,7 +24,8 @@ pub(crate) struct ReadView<'a> {
 /// A transaction's buffered writes and the keys that it has read.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Draft {
-    pub(super) writes: Vec<Write>,
+    /// The buffered writes in order.
+    pub(crate) writes: Vec<Write>,
     /// Keys for which it has read a value written by others.
     pub(super) read: BTreeSet<String>,
     /// Key prefixes that it has scanned.
@@ -71,11 +72,6 @@ fn with_writes<'a>(value: Value, key: &str, writes: impl Iterator<Item = &'a Wri
 }
 
 impl Draft {
-    /// Returns the buffered writes in order.
-    pub(crate) fn writes(&self) -> &[Write] {
-        &self.writes
-    }
-
     /// Checks whether the transaction has written `key`.
     pub(super) fn has_written(&self, key: &str) -> bool {
         self.writes.iter().any(|write| write.key() == key)

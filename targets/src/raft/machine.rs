@@ -156,7 +156,7 @@ impl Machine {
             ops.iter().map(|op| draft.perform(op, &view)).collect();
         match results {
             Ok(ops) => {
-                self.install(draft.writes(), index);
+                self.install(&draft.writes, index);
                 txn::Response::Committed { ops }
             }
             Err(reason) => txn::Response::Aborted { reason },

@@ -141,5 +141,5 @@ pub(super) fn execute(ops: Part, view: &ReadView<'_>) -> Result<(Part, Vec<Write
         };
         results.push((position, result));
     }
-    Ok((results, draft.writes().to_vec()))
+    Ok((results, draft.writes))
 }

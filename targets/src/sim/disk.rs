@@ -95,7 +95,7 @@ pub(super) struct Disk<R> {
     durable: Vec<R>,
     unsynced: VecDeque<Write<R>>,
     /// The number of writes so far, and how many of them are durable or were lost in a crash.
-    written: u64,
+    pub(super) written: u64,
     synced: u64,
     /// The last write that the running sync covers.
     pub(super) syncing: Option<u64>,
@@ -139,11 +139,6 @@ impl<R: Clone> Disk<R> {
         self.records = records;
         self.written += 1;
         Ok(())
-    }
-
-    /// Returns the number of writes so far: a barrier waits for all of them.
-    pub(super) fn written(&self) -> u64 {
-        self.written
     }
 
     /// Checks whether the first `writes` writes are durable.

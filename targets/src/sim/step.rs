@@ -77,7 +77,7 @@ impl Simulation {
     /// Makes later effects wait until everything written so far is durable.
     fn barrier(&mut self, node: usize) {
         let host = &mut self.hosts[node];
-        let written = host.disk.written();
+        let written = host.disk.written;
         if host.waiting.is_empty() && host.disk.is_synced(written) {
             return;
         }
@@ -89,7 +89,7 @@ impl Simulation {
     fn begin_sync(&mut self, node: usize) {
         let disk = &mut self.hosts[node].disk;
         if disk.syncing.is_none() {
-            let (duration, written) = (disk.begin_sync(), disk.written());
+            let (duration, written) = (disk.begin_sync(), disk.written);
             self.record(EventKind::Sync, node, written, None);
             self.schedule(node, duration, ProcessEvent::Synced);
         }

@@ -205,10 +205,11 @@ impl Client {
     /// Deletes the keys of this run at the first node that allows it. All nodes share `time`.
     pub async fn delete_keys(&self, time: Duration) -> Result<(), String> {
         let Some(run_keys) = &self.run_keys else { return Ok(()) };
-        let (limit, mut first) = (self.limit.min(time / self.urls.len() as u32), None);
-        let delete = async |node| self.take(node, limit).await?.delete(run_keys).await;
+        let (share, mut first) = (time / self.urls.len() as u32, None);
+        let delete = async |node| self.take(node, self.limit).await?.delete(run_keys).await;
         for node in self.urls.keys() {
-            let Err(error) = delete(self.writer(*node)).await else { return Ok(()) };
+            let deleted = within(Instant::now() + share, delete(self.writer(*node))).await;
+            let Err(error) = deleted else { return Ok(()) };
             first.get_or_insert(error);
         }
         Ok(first.map_or(Ok(()), Err)?)

@@ -144,7 +144,7 @@ impl RaftKv {
     /// `long-fork`).
     fn commits_in_progress(&self) -> Vec<Write> {
         let early = self.txns.open.values().filter(|open| self.is_unapplied(open));
-        early.flat_map(|open| open.draft.writes().to_vec()).collect()
+        early.flat_map(|open| open.draft.writes.clone()).collect()
     }
 
     /// Checks whether the commit of a transaction is under way, but not applied here yet.
@@ -162,7 +162,7 @@ impl RaftKv {
         let mut writers = self.txns.open.values().filter(|open| open.draft.has_written(key));
         let oldest =
             writers.find(|open| matches!(open.state, State::Active) || self.is_unapplied(open));
-        oldest.map_or_else(Vec::new, |open| open.draft.writes().to_vec())
+        oldest.map_or_else(Vec::new, |open| open.draft.writes.clone())
     }
 
     fn on_step(
@@ -220,7 +220,7 @@ impl RaftKv {
             State::Committing(transact) => transact.clone(),
             State::Active => Transact { work: open.commit(isolation, &config), session },
         };
-        if open.draft.writes().is_empty() {
+        if open.draft.writes.is_empty() {
             // A read-only transaction took effect at its snapshot.
             let end = Response::Committed { ops: Vec::new() };
             open.state = State::Ended(end.clone());

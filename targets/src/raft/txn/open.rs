@@ -107,7 +107,7 @@ impl OpenTxn {
     pub(super) fn commit(&self, isolation: Isolation, config: &Config) -> Work {
         let mut unchanged = BTreeMap::new();
         let mut unchanged_below = BTreeMap::new();
-        let writes = self.draft.writes().to_vec();
+        let writes = self.draft.writes.clone();
         let written = writes.iter().map(|write| write.key().to_owned());
         let read = self.draft.read.iter().cloned();
         let scanned = self.draft.scanned.iter().cloned();
