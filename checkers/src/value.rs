@@ -220,10 +220,11 @@ impl Value {
         self.as_items().unwrap_or(std::slice::from_ref(self))
     }
 
-    /// Returns whether this is a map whose field `error` reports one. Go writes errors as `{}`.
+    /// Returns whether this is an error of Maelstrom, or has one in `error`. Go writes it as `{}`.
     pub fn has_error(&self) -> bool {
         let is_blank = |it: &Value| it.is_null() || it.is_default() || it.is_empty_collection();
         self.get("error").is_some_and(|it| it.as_map().is_some() || !is_blank(it))
+            || self.get("type").and_then(Value::as_str) == Some("error")
     }
 
     /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]`

@@ -217,7 +217,7 @@ impl<M: StateMachine, C: Consensus<Value = LogValue<M>>> Replica<M, C> {
             Message::State(state, header) => {
                 if self.consensus.install(from, state.applied, header) {
                     self.state = Arc::unwrap_or_clone(state);
-                    self.save(cx);
+                    cx.rewrite(self.records());
                 }
                 self.carry_out(cx);
             }
@@ -327,13 +327,8 @@ impl<M: StateMachine, C: Consensus<Value = LogValue<M>>> Replica<M, C> {
         let interval = self.snapshot_every.max(if M::GROWS { base / 4 } else { 0 });
         if self.applied() >= Index(base + interval) {
             self.consensus.compact(self.applied());
-            self.save(cx);
+            cx.rewrite(self.records());
         }
-    }
-
-    /// Replaces the journal by the state and the current records of the protocol.
-    fn save(&self, cx: &mut Context<'_, Self>) {
-        cx.rewrite(self.records());
     }
 
     /// Returns the records from which the replica can be restored as it is now.

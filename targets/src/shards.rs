@@ -146,7 +146,8 @@ impl Node for Shards {
             node.replay(record);
         }
         node.boots += 1;
-        node.coordinator.set_boots(node.boots);
+        // Above all numbers from before a restart.
+        node.coordinator.number = node.boots << 32;
         Ok(node)
     }
 

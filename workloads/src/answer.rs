@@ -85,8 +85,10 @@ impl Form {
 /// The error describes the value that was expected.
 pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Result<Value, String> {
     let status = returned.as_ref().map(status).unwrap_or_default();
-    let is_no = ["false", "f", "0"].contains(&status.as_str());
+    let is_false = matches!(status.as_str(), "false" | "f");
+    let is_no = is_false || status == "0";
     match (workload, sent.f.as_str()) {
+        ("feed", "append") if is_false => return Err("null; a refusal must be `fail`".to_owned()),
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
         ("once", "request") => return Ok(returned.unwrap_or_default()),
         // The node has not seen the add yet.
@@ -114,7 +116,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     {
         (is(&|returned| form.fits(returned)), form.describe().to_owned())
     } else if is(&Value::has_error)
-        || CONDITIONAL.contains(&sent.f.as_str()) && is_no && status != "0"
+        || CONDITIONAL.contains(&sent.f.as_str()) && is_false
         || matches!(sent.f.as_str(), "cas" | "acquire" | "insert")
             && is_no
             && *argument != Value::Int(0)
@@ -130,7 +132,8 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
 /// Returns the text of a result, or of the only column of a row, in lower case.
 fn status(value: &Value) -> String {
     // Cassandra and etcd answer with one of these fields beside others.
-    let value = ["applied", "succeeded"].iter().find_map(|it| value.get(it)).unwrap_or(value);
+    let value =
+        ["[applied]", "applied", "succeeded"].iter().find_map(|it| value.get(it)).unwrap_or(value);
     match (value.as_list(), value.as_map()) {
         (Some([only]), _) | (_, Some([(_, only)])) if value.get("error").is_none() => status(only),
         _ => key_text(value).to_lowercase(),
@@ -181,7 +184,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 44] = [
+    const ANSWERS: [Row; 45] = [
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),
@@ -191,13 +194,14 @@ mod tests {
         ("lock", "acquire", "3", "[false]", Err("must be `fail`")),
         ("lock", "acquire", "3", r#""False""#, Err("must be `fail`")),
         ("feed", "append", "{}", r#"{"error":"busy"}"#, Err("position")),
+        ("feed", "append", "{}", r#"{"applied":false}"#, Err("must be `fail`")),
         ("g2", "insert", "1", "0", Err("must be `fail`")),
         ("g2", "insert", "0", "0", Ok("0")),
         ("g2", "insert", "0", "[0]", Ok("0")),
         ("queue", "enqueue", "1", "[false]", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),
-        ("register", "cas", "[1,2]", r#"{"applied":false,"value":3}"#, Err("must be `fail`")),
+        ("register", "cas", "[1,2]", r#"{"[applied]":false,"v":3}"#, Err("must be `fail`")),
         ("lock", "acquire", "1", r#"{"error":"busy"}"#, Err("must be `fail`")),
         ("echo", "echo", "1", "2", Ok("2")),
         ("bank", "read", "null", r#"{"0":null}"#, Ok(r#"{"0":null}"#)),

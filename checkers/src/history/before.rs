@@ -114,7 +114,9 @@ impl History {
         let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
         let is_done =
             |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(first.invoke.index);
-        let has_set = |op: &OpView<'_>| op.output().is_some_and(|it| *it != Value::Bool(false));
+        let has_set = |op: &OpView<'_>| {
+            op.output().is_some_and(|it| *it != Value::Bool(false) && !it.has_error())
+        };
         let keys = inits().filter(has_set).map(|op| op.key());
         let (verbs, keys) = (self.verbs(), keys.collect::<BTreeSet<_>>());
         let finds_items = |op: OpView<'_>| {

@@ -241,7 +241,8 @@ fn balances_of(result: &Value) -> Option<Cow<'_, [(Value, Value)]>> {
     match result {
         Value::Null => Some(Cow::default()),
         Value::List(balances) => Some(Cow::Owned(numbered(balances))),
-        other => other.as_map().filter(|_| other.get("error").is_none()).map(Cow::Borrowed),
+        other if other.has_error() || other.get("error").is_some() => None,
+        other => other.as_map().map(Cow::Borrowed),
     }
 }
 

@@ -13,8 +13,7 @@ pub fn check(history: &History) -> CheckerReport {
     let mut first: BTreeMap<(Option<&Value>, &Value), OpView<'_>> = BTreeMap::new();
     for (op, id) in results(history.ops(), "generate") {
         // Maelstrom records the whole body of the reply.
-        let is_body =
-            matches!(id.get("type").and_then(Value::as_str), Some("generate_ok" | "error"));
+        let is_body = id.get("type").and_then(Value::as_str) == Some("generate_ok");
         let id = if is_body { id.get("id").unwrap_or(&Value::Null) } else { id };
         let earlier = *first.entry((op.key(), id)).or_insert(op);
         if matches!(id, Value::Null | Value::Bool(_)) || id.has_error() {

@@ -9,6 +9,7 @@
 
 use super::append::with_results;
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
+use super::describe::success;
 use super::key::{KeyContext, KeyReport};
 use super::kind::ModelKind;
 use super::objects::outcome;
@@ -54,7 +55,9 @@ fn lists(group: &KeyGroup<'_>) -> Option<Vec<(OpIndex, Name, Value)>> {
                     pieces.split(event.value())?
                 }
                 ("write", _) if outcome(&op) != op.outcome => Value::Bool(false),
-                ("write", _) if is_other(event.value()) => event.value().clone(),
+                ("write", _) if success(&op).is_none() && is_other(event.value()) => {
+                    event.value().clone()
+                }
                 _ => Value::Null,
             };
             events.push((event.index, name.clone(), value));

@@ -416,7 +416,10 @@ fn repeats(input: &Value, items: &[Value]) -> bool {
                 && key == same_key
                 && (matches!(name.as_str(), Some("r" | "rp" | "read")) || value == written)
         }
-        (Some([name, key, ..]), Some([other, same_key, ..])) => name == other && key == same_key,
+        (Some([name, key, ..]), Some([other, same_key, rest @ ..])) => {
+            let has_result = name.as_str() == Some("delete") && !rest.iter().all(Value::is_null);
+            name == other && key == same_key && !has_result
+        }
         _ => true, // These are reported one by one.
     };
     invoked.len() == items.len() && invoked.iter().zip(items).all(same)

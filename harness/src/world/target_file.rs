@@ -37,7 +37,7 @@ const FIRST_MAX: Duration = Duration::from_secs(30);
 const FIRST_MAX_RUNNING: Duration = Duration::from_secs(5);
 /// The pause between two attempts.
 const FIRST_RETRY: Duration = Duration::from_millis(100);
-/// How long the keys of a run may take to delete.
+/// How long the keys of a run may take to delete at one node.
 const DELETE_MAX: Duration = Duration::from_secs(10);
 /// How long the first client is watched for a second answer to its operation.
 const SECOND_ANSWER_MAX: Duration = Duration::from_millis(20);

@@ -27,7 +27,7 @@ const ATTEMPTS_MAX: usize = 4096;
 #[derive(Debug, Default)]
 pub(super) struct Coordinator {
     /// The number of the last transaction.
-    number: u64,
+    pub(super) number: u64,
     /// Transactions that wait for votes.
     attempts: BTreeMap<TxnId, Attempt>,
     /// Committed transactions with the participants that may not know it yet. On disk.
@@ -54,11 +54,6 @@ struct Attempt {
 pub(super) struct Results(BTreeMap<usize, MicroOp>);
 
 impl Coordinator {
-    /// Sets the first number after a restart, above all earlier ones.
-    pub(super) fn set_boots(&mut self, boots: u64) {
-        self.number = boots << 32;
-    }
-
     /// Checks whether other nodes depend on the coordinator's next step: a participant has voted
     /// and waits for the outcome or, in three-phase commit, all have.
     pub(super) fn is_waited_for(&self, protocol: Protocol) -> bool {
@@ -192,13 +187,10 @@ impl Shards {
     ) {
         let attempt = self.coordinator.attempts.remove(&txn);
         let client = attempt.map(|it| (it.request, it.session, self.answer(it)));
-        let mut answer = None;
-        if let Some((_, Some(session), response)) = &client {
-            self.state.sessions.record(*session, response.clone(), self.sessions);
-            answer = Some((*session, response.clone()));
-        }
+        let answer = client.clone().and_then(|(_, session, response)| session.zip(Some(response)));
         let participants = self.acceptors(txn, participants);
         let committed = Record::Committed { txn, participants: participants.clone(), answer };
+        self.replay(committed.clone());
         let reply = |cx: &mut Context<'_, Shards>| {
             if let Some((request, _, response)) = client {
                 cx.reply(request, response);
@@ -214,7 +206,6 @@ impl Shards {
             cx.persist(committed);
         }
         self.send_outcome(&participants, txn, true, cx);
-        self.coordinator.committed.insert(txn, participants);
     }
 
     /// Builds the response for the client of a committed transaction.
@@ -271,8 +262,7 @@ impl Shards {
 
     /// Returns the outcome of a transaction of this coordinator; `None` while it is open.
     pub(super) fn decision(&self, txn: TxnId) -> Option<bool> {
-        let open = self.coordinator.attempts.contains_key(&txn);
-        if open && !self.config.has(Bug::EagerRecovery) {
+        if self.coordinator.has_open(txn) && !self.config.has(Bug::EagerRecovery) {
             return None;
         }
         Some(self.coordinator.committed.contains_key(&txn))

@@ -15,7 +15,7 @@ use crate::world::{Answer, Operation};
 use quorate_targets::api::{Outcome, Request, Response, txn};
 use quorate_targets::node::{NodeId, Status};
 use reqwest::Url;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -202,14 +202,15 @@ impl Client {
         Some(status)
     }
 
-    /// Deletes the keys of this run at the first node that allows it. All nodes share `time`.
+    /// Deletes the keys of this run at the first node that allows it. Each node gets `time`.
     pub async fn delete_keys(&self, time: Duration) -> Result<(), String> {
         let Some(run_keys) = &self.run_keys else { return Ok(()) };
-        let (share, mut first) = (time / self.urls.len() as u32, None);
+        let mut first = None;
         let delete = async |node| self.take(node, self.limit).await?.delete(run_keys).await;
-        for node in self.urls.keys() {
-            let deleted = within(Instant::now() + share, delete(self.writer(*node))).await;
-            let Err(error) = deleted else { return Ok(()) };
+        for node in self.urls.keys().map(|it| self.writer(*it)).collect::<BTreeSet<_>>() {
+            let Err(error) = within(Instant::now() + time, delete(node)).await else {
+                return Ok(());
+            };
             first.get_or_insert(error);
         }
         Ok(first.map_or(Ok(()), Err)?)
