@@ -225,6 +225,7 @@ impl Value {
         let is_blank = |it: &Value| it.is_null() || it.is_default() || it.is_empty_collection();
         self.get("error").is_some_and(|it| it.as_map().is_some() || !is_blank(it))
             || self.get("type").and_then(Value::as_str) == Some("error")
+                && self.get("code").is_some()
     }
 
     /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]`

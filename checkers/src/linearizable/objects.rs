@@ -190,9 +190,9 @@ pub(crate) fn unclear_tokens(
         || *shared.has_codes.get_or_init(all_have_codes))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
     let differ = || numbers().min() != numbers().max();
-    // No status has a fraction, or needs more than 64 bits.
-    let is_small = |op: &OpView<'_>| matches!(op.output(), Some(Value::Int(_)));
-    let falls = fall.is_some_and(|it| it.0.iter().all(is_small) || numbers().any(|it| it <= 0));
+    // No status needs more than 64 bits.
+    let is_big = |op: &OpView<'_>| matches!(op.output(), Some(Value::BigInt(_)));
+    let falls = fall.is_some_and(|(ops, _)| !ops.iter().any(is_big));
     let matters = || if is_violation { differ() } else { falls };
     let why = "acquires return numbers that may be a status or a fencing token; record a status \
                as true or false";
@@ -270,9 +270,8 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
         && (matches!(first, Value::Null | Value::Int(0))
             || first.is_ok()
             || group.ops().any(|op| op.verb() == "release"));
-    let is_token = |(at, it): (usize, &Value)| match it.as_int() {
-        Some(number) => number > 0 || (at, number) == (0, 0),
-        None => it.is_number() && it.min(first) > &Value::Int(0),
+    let is_token = |(at, result): (usize, &Value)| {
+        matches!((at, result), (0, Value::Int(0)) | (_, Value::Int(1..) | Value::BigInt(_)))
     };
     // Words for a status repeat or differ in length, unless there are only two answers.
     let length = first.as_str().map(str::len);
