@@ -184,7 +184,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 45] = [
+    const ANSWERS: [Row; 49] = [
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),
@@ -203,6 +203,10 @@ mod tests {
         ("g2", "insert", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"{"[applied]":false,"v":3}"#, Err("must be `fail`")),
         ("lock", "acquire", "1", r#"{"error":"busy"}"#, Err("must be `fail`")),
+        ("queue", "enqueue", "1", "false", Err("must be `fail`")),
+        ("register", "cas", "[1,2]", "false", Err("must be `fail`")),
+        ("lock", "acquire", "1", "false", Err("must be `fail`")),
+        ("lock", "write", "3", "false", Err("must be `fail`")),
         ("echo", "echo", "1", "2", Ok("2")),
         ("bank", "read", "null", r#"{"0":null}"#, Ok(r#"{"0":null}"#)),
         ("register", "read", "null", "17", Ok("17")),
