@@ -53,8 +53,7 @@ pub fn other_results(history: &History) -> Vec<(History, String)> {
         let (f, index, result) = (op.f(), op.invoke.index, op.output().unwrap_or(op.input()));
         let why = format!(
             "The {f} at index {index} returned {result}, and the history may be right if such \
-             results mean a refusal. Record a refusal as `fail`{}",
-            if result.is_null() { "" } else { ", or with the result false" }
+             results mean a refusal. Record a refusal as `fail`"
         );
         (reading, why)
     });

@@ -65,6 +65,9 @@ impl fmt::Display for Name {
     }
 }
 
+/// The fields in which Cassandra and etcd say whether a change took effect.
+pub const APPLIED: [&str; 3] = ["[applied]", "applied", "succeeded"];
+
 /// A value in a history.
 #[derive(Clone, Debug, Default)]
 pub enum Value {
@@ -154,6 +157,11 @@ impl Value {
         self.as_str().is_some_and(|word| word.eq_ignore_ascii_case("ok"))
     }
 
+    /// Returns whether the value is a status that means success: that word, or `true`.
+    pub(crate) fn is_success(&self) -> bool {
+        self.is_ok() || *self == Value::Bool(true)
+    }
+
     /// Returns the items, if the value is a list.
     #[inline]
     pub fn as_list(&self) -> Option<&[Value]> {
@@ -220,12 +228,13 @@ impl Value {
         self.as_items().unwrap_or(std::slice::from_ref(self))
     }
 
-    /// Returns whether this is an error of Maelstrom, or has one in `error`. Go writes it as `{}`.
+    /// Returns whether this is an error of Maelstrom, has one in `error` (Go writes it as `{}`), or
+    /// has a false field of [`APPLIED`].
     pub fn has_error(&self) -> bool {
         let is_blank = |it: &Value| it.is_null() || it.is_default() || it.is_empty_collection();
         self.get("error").is_some_and(|it| it.as_map().is_some() || !is_blank(it))
             || self.get("type").and_then(Value::as_str) == Some("error")
-                && self.get("code").is_some()
+            || APPLIED.iter().any(|it| self.get(it) == Some(&Value::Bool(false)))
     }
 
     /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]`

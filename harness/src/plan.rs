@@ -149,6 +149,7 @@ pub struct Branch {
 
 /// Everything that decides a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of plan.json")]
 pub struct Plan {
     /// The version of Quorate that made it.
     pub version: String,
@@ -207,6 +208,9 @@ pub struct Plan {
     /// Operations that replace those of the workload's generator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script: Option<Script>,
+    /// The plan was shrunk, so it may have no operations, or faults without any effect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_shrunk: bool,
     /// Ends the run after the main phase. It can then be invalid, but not valid.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_final_phase: bool,
@@ -248,6 +252,11 @@ impl Plan {
     /// Returns whether the run is in virtual time.
     pub fn is_simulated(&self) -> bool {
         matches!(self.subject_kind(), SubjectKind::Simulated(_))
+    }
+
+    /// Returns whether this is the plan of an exercise. It hides its bug, so it cannot be repeated.
+    pub fn is_exercise(&self) -> bool {
+        self.command.starts_with("quorate learn ")
     }
 
     /// Returns whether the nodes speak Maelstrom's protocol.

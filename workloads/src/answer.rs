@@ -3,10 +3,10 @@
 
 use crate::feed;
 use crate::generator::Invocation;
-use quorate_checkers::{final_phase::key_text, value::Value};
+use quorate_checkers::final_phase::key_text;
+use quorate_checkers::value::{APPLIED, Value};
 
-/// The operations that take effect only if a condition holds, or that a database may refuse.
-const CONDITIONAL: [&str; 7] = ["cas", "acquire", "transfer", "insert", "enqueue", "write", "add"];
+const FAIL: &str = "if the operation had no effect, `type` must be `fail`";
 
 /// The form of a value that an operation reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,15 +84,13 @@ impl Form {
 /// Returns the result of a successful operation, given the value that a client process returned.
 /// The error describes the value that was expected.
 pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Result<Value, String> {
-    let status = returned.as_ref().map(status).unwrap_or_default();
-    let is_false = matches!(status.as_str(), "false" | "f");
-    let is_no = is_false || status == "0";
+    let is_refused = || returned.as_ref().is_some_and(|it| is_refusal(workload, sent, it));
     match (workload, sent.f.as_str()) {
-        ("feed", "append") if is_false => return Err("null; a refusal must be `fail`".to_owned()),
+        ("feed", "append") if is_refused() => return Err(format!("null or a position; {FAIL}")),
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
         ("once", "request") => return Ok(returned.unwrap_or_default()),
         // The node has not seen the add yet.
-        ("set", "remove") if is_no => return Ok(false.into()),
+        ("set", "remove") if is_refused() => return Ok(false.into()),
         _ => {}
     }
     let form = Form::of(workload, sent.f.as_str());
@@ -115,25 +113,29 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
         || ["watch", "echo", "place"].contains(&sent.f.as_str())
     {
         (is(&|returned| form.fits(returned)), form.describe().to_owned())
-    } else if is(&Value::has_error)
-        || CONDITIONAL.contains(&sent.f.as_str()) && is_false
-        || matches!(sent.f.as_str(), "cas" | "acquire" | "insert")
-            && is_no
-            && *argument != Value::Int(0)
-        || (workload, sent.f.as_str()) == ("lock", "write") && is_no
-    {
-        (false, format!("{argument}; if the operation had no effect, `type` must be `fail`"))
+    } else if is(&Value::has_error) || is_refused() {
+        (false, format!("{argument}; {FAIL}"))
     } else {
         return Ok(argument.clone());
     };
     returned.filter(|_| fits).ok_or(expected)
 }
 
+/// Checks whether a result says that a change had no effect: `false`, or for some, 0.
+fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
+    let counts = match (workload, sent.f.as_str()) {
+        ("lock", "write") | ("set", "remove") => true,
+        (_, "cas" | "acquire" | "insert") => sent.value != Value::Int(0),
+        ("feed", _) | (_, "transfer" | "enqueue" | "write" | "add") => false,
+        _ => return false,
+    };
+    let status = status(returned);
+    matches!(status.as_str(), "false" | "f") || counts && status == "0"
+}
+
 /// Returns the text of a result, or of the only column of a row, in lower case.
 fn status(value: &Value) -> String {
-    // Cassandra and etcd answer with one of these fields beside others.
-    let value =
-        ["[applied]", "applied", "succeeded"].iter().find_map(|it| value.get(it)).unwrap_or(value);
+    let value = APPLIED.iter().find_map(|it| value.get(it)).unwrap_or(value);
     match (value.as_list(), value.as_map()) {
         (Some([only]), _) | (_, Some([(_, only)])) if value.get("error").is_none() => status(only),
         _ => key_text(value).to_lowercase(),

@@ -21,6 +21,10 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+fn is_init(op: &OpView<'_>) -> bool {
+    op.f().as_str() == "init"
+}
+
 impl History {
     /// Returns whether the history seems to be an excerpt, and does not say what its objects held:
     /// its indices began above 1 without the field `from-start`, or only some of its operations
@@ -104,19 +108,25 @@ impl History {
         Some(self.with_events(events.into_iter()))
     }
 
+    /// Returns the first invocation after the `init` operations, if all of them ended before it.
+    fn end_of_setup(&self) -> Option<OpIndex> {
+        let end = self.ops().find(|op| !is_init(op)).filter(|op| op.position > 0)?.invoke.index;
+        let is_done = |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(end);
+        self.ops().filter(is_init).all(is_done).then_some(end)
+    }
+
     /// Turns Jepsen's `init` operations into events of the nemesis, if all have the same value and
     /// ended before the others began. A list, a count or a number of permits is the initial
     /// value. All events keep their indices. Transactions and writes of registers stay as they are.
     pub fn apply_setup(&mut self) {
-        let is_init = |op: &OpView<'_>| op.f().as_str() == "init";
-        let first = self.ops().find(|op| !is_init(op)).filter(|op| op.position > 0);
-        let Some(first) = first else { return };
+        let Some(end) = self.end_of_setup() else { return };
+        let hides_order = self.has_real_time() && self.hides_order();
         let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
-        let is_done =
-            |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(first.invoke.index);
-        let has_set = |op: &OpView<'_>| {
-            op.output().is_some_and(|it| *it != Value::Bool(false) && !it.has_error())
-        };
+        // `SET NX` refuses with `null`.
+        let has_status = inits().any(|op| op.output().is_some_and(Value::is_success));
+        let is_refusal = |it: &Value| *it == Value::Bool(false) || has_status && it.is_null();
+        let has_set =
+            |op: &OpView<'_>| op.output().is_some_and(|it| !is_refusal(it) && !it.has_error());
         let keys = inits().filter(has_set).map(|op| op.key());
         let (verbs, keys) = (self.verbs(), keys.collect::<BTreeSet<_>>());
         let finds_items = |op: OpView<'_>| {
@@ -132,17 +142,23 @@ impl History {
             && self.ops().all(|op| keys.contains(&op.key()))
             && !verbs.contains("transfer");
         if !(is_initial || value.is_null() || verbs.contains("transfer"))
-            || !inits().all(|op| is_done(op) && *op.input() == value)
+            || !inits().all(|op| *op.input() == value)
+            || self
+                .in_order_of_times()
+                .is_some_and(|it| it.end_of_setup().is_none() && !hides_order)
             || is_transactional(&self.part(|op| !is_init(op), |_| false))
         {
             return;
         }
         let mut events = self.events().to_vec();
-        for event in &mut events[..first.invoke.index.0 as usize] {
+        for event in &mut events[..end.0 as usize] {
             (event.process, event.kind) = (Process::Nemesis, EventType::Info);
         }
         let History { assumes_refusals, may_be_cut, .. } = *self;
         *self = History { assumes_refusals, may_be_cut, ..self.with_events(events.into_iter()) };
+        if hides_order {
+            self.declare(super::REAL_TIME, Some(Value::str(super::declarations::HIDDEN)));
+        }
         if is_initial {
             self.declare(super::INITIAL, Some(value));
             if !self.has_gaps() {
@@ -158,7 +174,7 @@ impl History {
         let has_transactions = is_transactional(self);
         let committed = LazyCell::new(move || committed_invocations(self));
         let ops = self.ops().filter(move |op| match op.verb() {
-            _ if op.outcome == EventType::Fail && op.f().as_str() == "init" => is_transaction(op),
+            _ if op.outcome == EventType::Fail && is_init(op) => is_transaction(op),
             "init" => !op.input().is_null(),
             _ => !has_transactions || is_transaction(op),
         });

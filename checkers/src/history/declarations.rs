@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 /// The field that shows whether the order of events is that of real time.
 pub(crate) const REAL_TIME: &str = "real-time";
 /// The value of that field in a part of a history that [hides its order](History::hides_order).
-const HIDDEN: &str = "unknown";
+pub(super) const HIDDEN: &str = "unknown";
 /// The field with the value that each object had at first.
 pub(crate) const INITIAL: &str = "initial";
 /// The field that shows that some events with equal times are in an arbitrary order.

@@ -12,11 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// adds with the last ones get an unknown outcome.
 const STATUSES_MAX: usize = 3;
 
-/// Returns whether a result is a status that means success.
-fn is_success(result: &Value) -> bool {
-    result.is_ok() || *result == Value::Bool(true)
-}
-
 /// Gives a completed operation an unknown outcome, and a process that no client continues.
 fn reopen(events: &mut [Event], op: &OpView<'_>, unused: Process) {
     let (Process::Client(own), Some(end)) = (op.process(), op.end()) else { return };
@@ -49,7 +44,7 @@ impl History {
         let sets = |op: &OpView<'_>| matches!(op.verb(), "write" | "cas") && !op.input().is_null();
         let updates = || self.ops().filter(|op| adds(op) || sets(op));
         let has_status = |op: &OpView<'_>| {
-            let is_status = |it: &Value| is_success(it) || adds(op) && it.is_number();
+            let is_status = |it: &Value| it.is_success() || adds(op) && it.is_number();
             op.output().is_some_and(|it| it != op.input() && is_status(it))
                 || adds(op) && success(op) == Some(true)
         };
@@ -183,7 +178,7 @@ impl History {
                 }
                 match op.verb() {
                     // Beside the argument `null`, a status would look like the written value.
-                    "write" if defaults.contains(op.input()) && is_success(value) => {
+                    "write" if defaults.contains(op.input()) && value.is_success() => {
                         *value = Value::Null;
                     }
                     "write" if value != op.input() => {}

@@ -185,14 +185,15 @@ pub(crate) fn unclear_tokens(
         all.filter_map(|op| op.output()?.as_int()).all(|number| matches!(number, -1..=1))
             || has_codes(group.history().ops())
     };
-    let may_be_status = (numbers().any(|number| number == -1)
+    let may_be_status = (acquires()
+        .any(|op| matches!(op.output(), Some(Value::Int(-1) | Value::Float(_))))
         || has_codes(group.ops())
         || *shared.has_codes.get_or_init(all_have_codes))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
     let differ = || numbers().min() != numbers().max();
     // No status needs more than 64 bits.
     let is_big = |op: &OpView<'_>| matches!(op.output(), Some(Value::BigInt(_)));
-    let falls = fall.is_some_and(|(ops, _)| !ops.iter().any(is_big));
+    let falls = fall.is_some_and(|(ops, _)| !ops.iter().any(is_big) || numbers().any(|it| it <= 0));
     let matters = || if is_violation { differ() } else { falls };
     let why = "acquires return numbers that may be a status or a fencing token; record a status \
                as true or false";

@@ -38,10 +38,8 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
         return CheckerReport::unknown(why.into());
     }
     // Adds alone may be those of a counter. A write of `null` may return a status.
-    let counts = |op: OpView<'_>| {
-        let is_status = |it: &Value| it.is_ok() || *it == Value::Bool(true);
-        op.output().is_some_and(|it| op.verb() != "write" || !is_status(it))
-    };
+    let counts =
+        |op: OpView<'_>| op.output().is_some_and(|it| op.verb() != "write" || !it.is_success());
     if matches!(kind, ModelKind::AppendList | ModelKind::AppendString | ModelKind::Set)
         && history.ops().any(|op| !ADDS.contains(&op.verb()))
         && let Some(why) = crate::findings::missing_argument(history, counts)

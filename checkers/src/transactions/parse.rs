@@ -65,6 +65,7 @@ const WRITTEN: &str = "the written value (null is a delete only if such a write 
                        read returns null or you give --initial null)";
 const PREDICATE: &str = "a predicate: true, [\"=\", value] or [\"mod\", n, r] with 0 <= r < n";
 const ROWS: &str = "a map of keys to values, none of them null";
+const DELETED: &str = "no result; record a delete that found no row as [\"r\", key, null]";
 const NO_KEY: &str = "no key outside the micro-operations";
 const SPACE: &str = "fewer than 2^32 micro-operations, list elements and rows in total";
 
@@ -305,12 +306,10 @@ fn add_micro_ops<'h>(
             Some(outer) => table.key_id(&Value::list([outer.clone(), key.clone()])),
         };
         // A read that repeats its invocation has a placeholder, such as `0` or `[]`, not a result.
-        let is_unknown = !has_results
-            && (op.outcome == EventType::Fail
-                || value.is_null()
-                || invoked.get(position) == Some(item));
+        let says_nothing =
+            op.outcome == EventType::Fail || value.is_null() || invoked.get(position) == Some(item);
         let action = match (verb, value, rows) {
-            ("r", ..) | ("rp", _, Some(_)) if is_unknown => Action::ReadUnknown,
+            ("r", ..) | ("rp", _, Some(_)) if says_nothing && !has_results => Action::ReadUnknown,
             ("r", Value::List(list), None) => {
                 lists.push(list);
                 Action::ReadList(ListId(lists.len() as u32 - 1))
@@ -332,7 +331,8 @@ fn add_micro_ops<'h>(
             }
             ("append", _, None) => Action::Append(table.value_id(value)),
             ("insert", _, Some(_)) => Action::Insert(table.value_id(value)),
-            ("delete", _, Some(_)) => Action::Delete,
+            ("delete", _, Some(_)) if says_nothing => Action::Delete,
+            ("delete", _, Some(_)) => return Err(malformed("[2]", DELETED, value)),
             _ => return Err(malformed("[0]", rows.map_or(NAME, |_| ROW_NAME), name)),
         };
         table.push(key, action);
@@ -414,12 +414,10 @@ fn repeats(input: &Value, items: &[Value]) -> bool {
         (Some([name, key, value]), Some([other, same_key, written])) => {
             name.as_str() == other.as_str()
                 && key == same_key
-                && (matches!(name.as_str(), Some("r" | "rp" | "read")) || value == written)
+                && (matches!(name.as_str(), Some("r" | "rp" | "read" | "delete"))
+                    || value == written)
         }
-        (Some([name, key, ..]), Some([other, same_key, rest @ ..])) => {
-            let has_result = name.as_str() == Some("delete") && !rest.iter().all(Value::is_null);
-            name == other && key == same_key && !has_result
-        }
+        (Some([name, key, ..]), Some([other, same_key, ..])) => name == other && key == same_key,
         _ => true, // These are reported one by one.
     };
     invoked.len() == items.len() && invoked.iter().zip(items).all(same)

@@ -166,7 +166,7 @@ pub(super) fn with_run(claims: Claims, plan: &Plan) -> Claims {
             !plan.nemesis.is_empty()
                 && !plan.is_maelstrom()
                 && plan.scenario().is_none()
-                && (plan.script.is_none() || !plan.schedule.is_empty()),
+                && !plan.is_shrunk,
         ),
         min_success_share: match plan.subject_kind() {
             SubjectKind::Maelstrom(nodes) => Some(nodes.availability.unwrap_or(0.0)),

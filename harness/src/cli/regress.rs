@@ -3,7 +3,7 @@
 use super::run::{Output, Tally, resolve_again};
 use super::usage_error;
 use crate::checking::NO_OPERATIONS;
-use crate::plan::{Plan, command::quote};
+use crate::plan::command::quote;
 use crate::run::{Run, machine, results};
 use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
@@ -39,7 +39,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         let mut tally = Tally::new();
         for (path, run) in paths.iter().zip(runs).take_while(|_| !interrupt::is_requested()) {
             let Some(mut done) = tally.accept(args.output.run(run), results)? else { break };
-            if may_be_shrunk(&done.plan) {
+            // It may have only operations that a correct database refuses, or none.
+            if done.plan.is_shrunk {
                 let mut reports = done.verdict.checkers;
                 reports.retain(|_, it| it.why.as_deref() != Some(NO_OPERATIONS));
                 reports.remove(STATS.name);
@@ -74,14 +75,5 @@ fn read(path: &Path) -> Result<Run> {
     let mut plan = results::parse_plan(path, fs::read_to_string(path))?;
     plan.command = format!("quorate regress {}", quote(&path.display().to_string()));
     let refuse = |error| usage_error(format!("{}: {error:#}", path.display()));
-    let mut run = Run { completes_schedule: true, ..resolve_again(plan).map_err(refuse)? };
-    if may_be_shrunk(&run.plan) {
-        run.request.claims.needs_faults = Some(false);
-    }
-    Ok(run)
-}
-
-/// A shrunk plan may have only operations that a correct database refuses, or none.
-fn may_be_shrunk(plan: &Plan) -> bool {
-    plan.is_simulated() && plan.script.is_some()
+    Ok(Run { completes_schedule: true, ..resolve_again(plan).map_err(refuse)? })
 }

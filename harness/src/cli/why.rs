@@ -51,7 +51,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let Some((plan, folder)) = loaded.run() else {
         return Err(usage_error("`quorate why` needs the folder of a run, with its plan.json"));
     };
-    let is_explained = if plan.is_simulated() {
+    let is_explained = if plan.is_exercise() {
+        return Err(usage_error("an exercise hides its bug, so `quorate why` cannot explain it"));
+    } else if plan.is_simulated() {
         simulated(args, &loaded, plan, folder)?
     } else {
         real(args, plan, folder)?

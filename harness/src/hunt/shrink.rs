@@ -135,7 +135,7 @@ pub fn shrink(
         let history = trial::carry_out(&best, Detail::Digest)?.history;
         after.operations = Script::record(&history, best.concurrency).operations.len();
     }
-    Ok(ShrunkRun { after, plan: best, failure, before, runs })
+    Ok(ShrunkRun { after, plan: Plan { is_shrunk: true, ..best }, failure, before, runs })
 }
 
 impl Size {
@@ -162,9 +162,6 @@ impl Shrinker<'_> {
     fn attempt(&mut self, mut candidate: Plan) -> bool {
         if candidate == self.best {
             return false;
-        }
-        if candidate.script.is_none() && candidate.schedule.is_empty() {
-            candidate.nemesis.clear(); // Otherwise it stays "unknown" when its bug is fixed.
         }
         let first = candidate.seed;
         for other in 0..=self.other_seeds {

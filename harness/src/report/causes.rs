@@ -10,8 +10,7 @@ use maud::{Markup, html};
 
 /// Renders the section. A simulated run that has not been explained yet gets the command for that.
 pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
-    // The plan of an exercise hides its bug, so it cannot be repeated.
-    let plan = sources.plan.filter(|plan| !plan.command.starts_with("quorate learn "));
+    let plan = sources.plan.filter(|plan| !plan.is_exercise());
     let is_simulated = plan.is_some_and(Plan::is_simulated);
     html! {
         @if is_simulated && !sources.verdict.anomalies.is_empty() {

@@ -58,7 +58,7 @@ pub fn print(
         outln!("  {}  {}", style.dim("rerun "), plan.command);
         if let Some((_, folder)) = own {
             outln!("  {}  {}", style.dim("report"), folder.join(file::REPORT).display());
-            if plan.is_simulated() && verdict.valid == Valid::False {
+            if plan.is_simulated() && !plan.is_exercise() && verdict.valid == Valid::False {
                 outln!("  {}  {}", style.dim("causes"), command::about("why", folder));
             }
         }

@@ -245,6 +245,10 @@ fn a_plan_that_is_shrunk_to_its_faults_passes_only_without_its_bug() {
         plan["bugs"] = json!([]);
     }
     expect(&run("sim --plan kept.json"), 2);
+    // Other plans with recorded operations, such as those of `compare`, must test something.
+    plan["is_shrunk"] = json!(false);
+    fs::write(bench.path().join("kept.json"), plan.to_string()).unwrap();
+    expect(&run("regress kept.json"), 2);
 }
 
 #[test]

@@ -90,7 +90,7 @@ impl<'a> Feed<'a> {
         for op in ops.filter(|op| op.outcome != EventType::Fail) {
             feed.key = op.key();
             let (added, form) = match (op.f().as_str(), op.output()) {
-                ("append", Some(result)) if result.has_error() => {
+                ("append", Some(result)) if result.has_error() && result != op.input() => {
                     (Err(Malformed), "be recorded as `fail` or `info` if it returned an error")
                 }
                 ("append", _) => (

@@ -69,7 +69,8 @@ fn complete(
     plan.fail_fast = args.fail_fast;
     plan.workload_options.extend(pairs("--workload-opt", &args.workload_options)?);
     let uses_all = workloads::uses_all_data(&plan.workload, &plan.workload_options);
-    if uses_all && file.as_ref().is_some_and(|it| !it.starts_nodes() && it.client_url().is_none()) {
+    let has_own_keys = |it: &TargetFile| it.client_url().is_some() && plan.workload != "orders";
+    if uses_all && file.as_ref().is_some_and(|it| !it.starts_nodes() && !has_own_keys(it)) {
         return Err(usage_error(format!(
             "{}: {} needs an empty database, but this server may already contain data. Use a \
              target file with `start`",

@@ -74,8 +74,8 @@ async fn primary(url: &Url) -> RedisResult<Option<Url>> {
     let address: Option<(String, u16)> = ask.query_async(&mut connect(&sentinel).await?).await?;
     let unknown = || (ErrorKind::Client, "the sentinel does not know a primary with this name");
     let (host, port) = address.ok_or_else(unknown)?;
-    let (mut url, host) =
-        (url.clone(), if host.contains(':') { format!("[{host}]") } else { host });
+    let host = if host.contains(':') { format!("[{host}]") } else { host };
+    let mut url = url.clone();
     let set = url.set_host(Some(&host)).is_ok() && url.set_port(Some(port)).is_ok();
     if set { Ok(Some(url)) } else { Err(unknown().into()) }
 }
