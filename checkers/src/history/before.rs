@@ -7,7 +7,7 @@
 mod attempts;
 mod contents;
 
-use super::{Event, EventType, History, OpIndex, OpView, Process, TAKES};
+use super::{Event, EventType, EventView, History, OpIndex, OpView, Process, TAKES};
 use crate::FxSet;
 use crate::final_phase::{MAIN_PHASE, nemesis_events};
 use crate::invariants::feed::is_feed;
@@ -20,10 +20,6 @@ use crate::value::Value;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-
-fn is_init(op: &OpView<'_>) -> bool {
-    op.f().as_str() == "init"
-}
 
 impl History {
     /// Returns whether the history seems to be an excerpt, and does not say what its objects held:
@@ -108,25 +104,25 @@ impl History {
         Some(self.with_events(events.into_iter()))
     }
 
-    /// Returns the first invocation after the `init` operations, if all of them ended before it.
-    fn end_of_setup(&self) -> Option<OpIndex> {
-        let end = self.ops().find(|op| !is_init(op)).filter(|op| op.position > 0)?.invoke.index;
-        let is_done = |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(end);
-        self.ops().filter(is_init).all(is_done).then_some(end)
-    }
-
     /// Turns Jepsen's `init` operations into events of the nemesis, if all have the same value and
     /// ended before the others began. A list, a count or a number of permits is the initial
     /// value. All events keep their indices. Transactions and writes of registers stay as they are.
     pub fn apply_setup(&mut self) {
-        let Some(end) = self.end_of_setup() else { return };
-        let hides_order = self.has_real_time() && self.hides_order();
+        let is_init = |op: &OpView<'_>| op.f().as_str() == "init";
+        let others = || self.ops().filter(|op| !is_init(op));
+        let Some(first) = others().next().filter(|op| op.position > 0) else { return };
         let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
-        // `SET NX` refuses with `null`.
-        let has_status = inits().any(|op| op.output().is_some_and(Value::is_success));
-        let is_refusal = |it: &Value| *it == Value::Bool(false) || has_status && it.is_null();
-        let has_set =
-            |op: &OpView<'_>| op.output().is_some_and(|it| !is_refusal(it) && !it.has_error());
+        let is_done =
+            |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(first.invoke.index);
+        let begin = others().map(|op| op.invoke.recorded_time()).min();
+        // Beside such a status, all other results may be refusals, as those of `SETNX` are.
+        let is_yes = |it: &Value| it.is_success() || *it == Value::Int(1);
+        let has_status = inits().any(|op| op.output().is_some_and(is_yes));
+        let has_set = |op: &OpView<'_>| {
+            let is_other = |it: &Value| !has_status && *it != Value::Bool(false) && !it.has_error();
+            op.output().is_some_and(|it| is_yes(it) || is_other(it))
+                && op.complete.map(EventView::recorded_time) <= begin
+        };
         let keys = inits().filter(has_set).map(|op| op.key());
         let (verbs, keys) = (self.verbs(), keys.collect::<BTreeSet<_>>());
         let finds_items = |op: OpView<'_>| {
@@ -142,18 +138,16 @@ impl History {
             && self.ops().all(|op| keys.contains(&op.key()))
             && !verbs.contains("transfer");
         if !(is_initial || value.is_null() || verbs.contains("transfer"))
-            || !inits().all(|op| *op.input() == value)
-            || self
-                .in_order_of_times()
-                .is_some_and(|it| it.end_of_setup().is_none() && !hides_order)
+            || !inits().all(|op| is_done(op) && *op.input() == value)
             || is_transactional(&self.part(|op| !is_init(op), |_| false))
         {
             return;
         }
         let mut events = self.events().to_vec();
-        for event in &mut events[..end.0 as usize] {
+        for event in &mut events[..first.invoke.index.0 as usize] {
             (event.process, event.kind) = (Process::Nemesis, EventType::Info);
         }
+        let hides_order = self.has_real_time() && self.hides_order();
         let History { assumes_refusals, may_be_cut, .. } = *self;
         *self = History { assumes_refusals, may_be_cut, ..self.with_events(events.into_iter()) };
         if hides_order {
@@ -174,7 +168,7 @@ impl History {
         let has_transactions = is_transactional(self);
         let committed = LazyCell::new(move || committed_invocations(self));
         let ops = self.ops().filter(move |op| match op.verb() {
-            _ if op.outcome == EventType::Fail && is_init(op) => is_transaction(op),
+            _ if op.outcome == EventType::Fail && op.f().as_str() == "init" => is_transaction(op),
             "init" => !op.input().is_null(),
             _ => !has_transactions || is_transaction(op),
         });

@@ -244,8 +244,7 @@ impl History {
         let mut latest: BTreeMap<Process, (i128, Process)> = BTreeMap::new();
         let mut timed: Vec<((i128, bool), Event)> = Vec::new();
         for event in self.events() {
-            let original = event.field(ORIGINAL_TIME).and_then(Value::as_int);
-            let own = original.map_or(i128::from(event.time().0), i128::from);
+            let own = event.recorded_time();
             let (time, process) =
                 latest.entry(event.process()).or_insert((i128::MIN, event.process()));
             let is_early = event.kind() == EventType::Invoke && own != *time;

@@ -26,6 +26,12 @@ impl<'a> EventView<'a> {
         self.history.time(self.index)
     }
 
+    /// Returns the time in its file, even if that did not fit its place there.
+    pub(crate) fn recorded_time(self) -> i128 {
+        let original = self.field(super::ORIGINAL_TIME).and_then(Value::as_int);
+        original.map_or(i128::from(self.time().0), i128::from)
+    }
+
     /// Returns whether its time was measured. Less than 10 ns per event only show the order.
     pub(crate) fn is_timed(self) -> bool {
         self.time().0 > 10 * (u64::from(self.index.0) + 1)

@@ -41,12 +41,6 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     with_results(context, report)
 }
 
-/// Returns the item of a result with one item, such as a row with a status.
-fn only_item<'h>(op: &OpView<'h>) -> Option<&'h Value> {
-    let items = op.output().filter(|it| *it != op.input())?.as_list()?;
-    items.first().filter(|_| items.len() == 1)
-}
-
 /// Rejects a valid report if a change returned contents, which may show a lost update: a list, or a
 /// text that ends with a piece that was added. The text of a write must have a second piece before
 /// that, or begin with one.
@@ -62,20 +56,20 @@ pub(super) fn with_results(
         |text: &str| (1..=text.len()).any(|end| text.get(..end).and_then(&*strip) == Some(""));
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|it| *it != op.input() && success(op).is_none());
-        let is_list = matches!(result.and_then(Value::as_list), Some([_, ..]));
+        let items = result.and_then(Value::as_list).unwrap_or_default();
         let text = result.filter(|it| !it.is_ok()).and_then(Value::as_str);
         match (op.verb(), text.and_then(&*strip)) {
             // The status of a write, such as an ETag, may end with a piece, but rarely has two.
             ("write", Some(rest)) => strip(rest).is_some() || text.is_some_and(begins_with_piece),
             ("append", Some(_)) => true,
-            ("write", _) if only_item(op).is_some_and(Value::is_success) => false,
-            (verb, _) => is_list && matches!(verb, "add" | "append" | "write"),
+            ("write", _) if matches!(items, [only] if only.is_success()) => false,
+            (verb, _) => !items.is_empty() && matches!(verb, "add" | "append" | "write"),
         }
     };
     let blamed = report.anomaly.as_ref().map(|it| context.history.ops_at(&it.ops));
     let is_unclear = |op: &OpView<'_>| {
         op.verb() == "write"
-            && (outcome(op) != op.outcome || only_item(op) == Some(&Value::Bool(false)))
+            && outcome(op) != op.outcome
             && blamed.as_ref().is_none_or(|all| all.iter().any(|it| !it.precedes(op)))
     };
     match report.outcome {

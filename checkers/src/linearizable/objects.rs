@@ -185,8 +185,10 @@ pub(crate) fn unclear_tokens(
         all.filter_map(|op| op.output()?.as_int()).all(|number| matches!(number, -1..=1))
             || has_codes(group.history().ops())
     };
-    let may_be_status = (acquires()
-        .any(|op| matches!(op.output(), Some(Value::Int(-1) | Value::Float(_))))
+    let is_odd = |it: &Value| {
+        matches!(it, Value::Int(-1) | Value::Float(_) | Value::Decimal(_) | Value::Ratio(_))
+    };
+    let may_be_status = (acquires().any(|op| op.output().is_some_and(is_odd))
         || has_codes(group.ops())
         || *shared.has_codes.get_or_init(all_have_codes))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));

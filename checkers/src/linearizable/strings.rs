@@ -56,6 +56,8 @@ fn lists(group: &KeyGroup<'_>) -> Option<Vec<(OpIndex, Name, Value)>> {
                 }
                 ("write", _) if outcome(&op) != op.outcome => Value::Bool(false),
                 ("write", _) if success(&op).is_none() && is_other(event.value()) => {
+                    // The result must not seem to repeat the argument.
+                    pieces.split(op.input()).filter(|it| it != event.value())?;
                     event.value().clone()
                 }
                 _ => Value::Null,

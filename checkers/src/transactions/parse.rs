@@ -306,10 +306,12 @@ fn add_micro_ops<'h>(
             Some(outer) => table.key_id(&Value::list([outer.clone(), key.clone()])),
         };
         // A read that repeats its invocation has a placeholder, such as `0` or `[]`, not a result.
-        let says_nothing =
-            op.outcome == EventType::Fail || value.is_null() || invoked.get(position) == Some(item);
+        let is_unknown = !has_results
+            && (op.outcome == EventType::Fail
+                || value.is_null()
+                || invoked.get(position) == Some(item));
         let action = match (verb, value, rows) {
-            ("r", ..) | ("rp", _, Some(_)) if says_nothing && !has_results => Action::ReadUnknown,
+            ("r", ..) | ("rp", _, Some(_)) if is_unknown => Action::ReadUnknown,
             ("r", Value::List(list), None) => {
                 lists.push(list);
                 Action::ReadList(ListId(lists.len() as u32 - 1))
@@ -331,7 +333,7 @@ fn add_micro_ops<'h>(
             }
             ("append", _, None) => Action::Append(table.value_id(value)),
             ("insert", _, Some(_)) => Action::Insert(table.value_id(value)),
-            ("delete", _, Some(_)) if says_nothing => Action::Delete,
+            ("delete", _, Some(_)) if is_unknown || value.is_null() => Action::Delete,
             ("delete", _, Some(_)) => return Err(malformed("[2]", DELETED, value)),
             _ => return Err(malformed("[0]", rows.map_or(NAME, |_| ROW_NAME), name)),
         };

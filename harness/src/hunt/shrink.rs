@@ -163,6 +163,9 @@ impl Shrinker<'_> {
         if candidate == self.best {
             return false;
         }
+        if candidate.script.is_none() && candidate.schedule.is_empty() {
+            candidate.nemesis.clear(); // Otherwise `why` would draw faults for it.
+        }
         let first = candidate.seed;
         for other in 0..=self.other_seeds {
             if self.is_over_budget() {

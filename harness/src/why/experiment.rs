@@ -57,15 +57,17 @@ impl<'a> Experiment<'a> {
         let mut plan = whole.clone();
         (plan.time_limit, plan.skips_final_phase) = (length.min(whole.time_limit), true);
         let mut trial = trial::carry_out(&plan, Detail::Payloads)?;
-        // Some checkers need the final phase to be sure.
-        if !has_violation(&trial, reason) {
-            plan = whole.clone();
-            trial = trial::carry_out(&plan, Detail::Payloads)?;
-        }
         let times = |history: &History| -> Vec<u64> {
             history.ops().map(|op| op.invoke.time().0).take_while(|time| *time < at).collect()
         };
-        if !has_violation(&trial, reason) || times(&trial.history) != times(history) {
+        let repeats =
+            |it: &Trial| has_violation(it, reason) && times(&it.history) == times(history);
+        // Some checkers need the final phase to be sure.
+        if !repeats(&trial) {
+            plan = whole.clone();
+            trial = trial::carry_out(&plan, Detail::Payloads)?;
+        }
+        if !repeats(&trial) {
             return Err(usage_error(format!(
                 "the plan does not give the recorded violation, so another version of Quorate has \
                  probably made the run; simulate it again: {}",

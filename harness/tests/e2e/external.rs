@@ -510,6 +510,10 @@ fn a_client_that_does_not_reconnect_is_replaced() {
 #[test]
 fn runs_that_would_mislead_are_refused() {
     let bench = Bench::new();
+    let service = "client = 'http://127.0.0.1:1'\npromises = { orders = 'orders' }";
+    std::fs::write(bench.folder.path().join("s.toml"), service).unwrap();
+    let ran = bench.quorate(&["run", "s.toml"]);
+    assert!(ran.expect(254).stderr.contains("needs an empty database"), "{}", ran.stderr);
     for (line, option, words) in [
         ("promises = { orders = 'orders' }", "--workload=orders", "needs an empty database"),
         ("promises = { g-set = 'set' }", "--workload=g-set", "needs an empty database"),

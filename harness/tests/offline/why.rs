@@ -99,6 +99,14 @@ fn the_cause_of_a_shrunk_run_is_its_only_fault() {
 }
 
 #[test]
+fn a_violation_that_ends_in_the_final_phase_is_explained() {
+    let folder = tempfile::tempdir().unwrap();
+    let sim = "sim events --bug time-at-begin -t 300ms -r 100 --nemesis none --seed 2";
+    expect(&run(folder.path(), &format!("{sim} --clients-only")), 1);
+    expect(&run(folder.path(), "why results/latest"), 0);
+}
+
+#[test]
 fn a_fault_that_never_ends_is_not_healed_in_continuations() {
     let folder = tempfile::tempdir().unwrap();
     plant(folder.path(), BUGS[1]);

@@ -18,9 +18,9 @@ use quorate_targets::node::NodeId;
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(nodes: &[NodeId]) -> Box<dyn Workload> {
-    let mut rows = 0_i64..;
+    let mut rows = 2_i64..; // A result of 0 or 1 may be a count.
     let load = from_fn(move |_, _| {
-        rows.next().map(|row| Invocation::new("insert").key(row / 2).value(row))
+        rows.next().map(|row| Invocation::new("insert").key(row / 2 - 1).value(row))
     });
     let workload = Transactions::new(load, nodes, |_| vec![Invocation::new("read").key(0)]);
     Box::new(workload.with_keys(ops, rows_or_argument))

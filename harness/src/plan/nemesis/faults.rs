@@ -7,7 +7,6 @@ use crate::plan::nemesis::{
 use quorate_targets::names::UnknownName;
 use quorate_targets::node::NodeId;
 use rand_chacha::ChaCha8Rng;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fmt;
 use std::str::FromStr;
@@ -16,8 +15,7 @@ use std::str::FromStr;
 macro_rules! faults {
     ($($kind:ident: $fault:ty),+ $(,)?) => {
         /// A kind of fault. It has two actions: one that injects it and one that heals it.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-        #[serde(rename_all = "kebab-case")]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum FaultKind { $(#[doc = "See its file."] $kind),+ }
 
         /// A fault, as in the plan.
