@@ -144,8 +144,8 @@ table! {
         if |_, case| !case.claims.objects.is_empty();
     CONSISTENCY consistency::CHECKER,
         "which weaker consistency models the reads of registers satisfy",
-        |case| consistency::check(case.history, &weaker_models(case), options(case)),
-        if |_, case| !weaker_models(case).is_empty();
+        |case| consistency::check(case.history, &register_models(case).1, options(case)),
+        if |_, case| !register_models(case).1.is_empty();
     TRANSACTIONS transactions::CHECKER,
         "which isolation levels the dependencies between transactions rule out",
         |case| {
@@ -213,11 +213,11 @@ table! {
     CONVERGENCE "convergence", "whether replicas converge after healing, and how long that takes",
         |case| convergence::check(case.history);
     SESSION "session", "session guarantees, such as read-your-writes and monotonic reads",
-        |case| match &session_guarantees(case)[..] {
+        |case| match &register_models(case).0[..] {
             [] => session::check(case.history, &options(case)),
             named => session::check_only(case.history, named, &options(case)),
         },
-        if |checker, case| is_claimed(checker, case) || !session_guarantees(case).is_empty();
+        if |checker, case| is_claimed(checker, case) || !register_models(case).0.is_empty();
 
     // Service: a system that never answers violates none of the above.
     IN_DOUBT_LOCKS "blocked", "how long in-doubt transactions kept a key locked",
@@ -302,15 +302,9 @@ fn with_initial_writes(history: &History) -> Option<History> {
     Some(earlier.part(|op| op.position >= added || !unclear.contains(&op.key()), |_| true))
 }
 
-/// Returns the claimed models of registers, except the session guarantees.
-fn weaker_models(case: &Case<'_>) -> Vec<Model> {
-    let models = case.claims.registers.iter().copied();
-    models.filter(|model| model.decided_by() != DecidedBy::Guarantees).collect()
-}
-
-fn session_guarantees(case: &Case<'_>) -> Vec<Model> {
-    let models = case.claims.registers.iter().copied();
-    models.filter(|model| model.decided_by() == DecidedBy::Guarantees).collect()
+/// Returns the claimed session guarantees, and the other claimed models of registers.
+fn register_models(case: &Case<'_>) -> (Vec<Model>, Vec<Model>) {
+    case.claims.registers.iter().partition(|model| model.decided_by() == DecidedBy::Guarantees)
 }
 
 #[cfg(test)]

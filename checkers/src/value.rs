@@ -229,13 +229,14 @@ impl Value {
     }
 
     /// Returns whether this is an error of Maelstrom, has one in `error` (Go writes it as `{}`), or
-    /// has `false` in a field of [`APPLIED`] or in the first column of a row.
+    /// has `false` in a field of [`APPLIED`] or in the first column. A list may wrap it.
     pub fn has_error(&self) -> bool {
         let is_blank = |it: &Value| it.is_null() || it.is_default() || it.is_empty_collection();
         self.get("error").is_some_and(|it| it.as_map().is_some() || !is_blank(it))
             || self.get("type").and_then(Value::as_str) == Some("error")
             || APPLIED.iter().any(|it| self.get(it) == Some(&Value::Bool(false)))
             || matches!(self.as_list(), Some([Value::Bool(false), ..]))
+            || matches!(self.as_list(), Some([row]) if row.has_error())
     }
 
     /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]`

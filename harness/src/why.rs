@@ -55,10 +55,9 @@ pub fn explain(
     let reason = trial::violations(verdict).next().map(trial::reason);
     let same = trial::violations(verdict).filter(|anomaly| Some(trial::reason(anomaly)) == reason);
     let Some((reason, anomaly)) = reason.zip(same.min_by_key(|anomaly| end(anomaly))) else {
-        return Err(usage_error(format!(
-            "the run has no violation to explain; to look for one: quorate hunt {}",
-            plan.target
-        )));
+        let (command, target) = (plan.scenario().map_or("hunt", |_| "storm"), &plan.target);
+        let advice = format!("to look for one: quorate {command} {target}");
+        return Err(usage_error(format!("the run has no violation to explain; {advice}")));
     };
     let at_ns = end(anomaly);
     let (mut experiment, original) =

@@ -88,6 +88,9 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     match (workload, sent.f.as_str()) {
         ("feed", "append") if is_refused() => return Err(format!("null or a position; {FAIL}")),
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
+        ("once", "request") if returned.as_ref().is_some_and(Value::has_error) => {
+            return Err(format!("an answer; {FAIL}"));
+        }
         ("once", "request") => return Ok(returned.unwrap_or_default()),
         // The node has not seen the add yet.
         ("set", "remove") if is_refused() => return Ok(false.into()),
@@ -186,7 +189,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 49] = [
+    const ANSWERS: [Row; 52] = [
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),
@@ -209,6 +212,9 @@ mod tests {
         ("register", "cas", "[1,2]", "false", Err("must be `fail`")),
         ("lock", "acquire", "1", "false", Err("must be `fail`")),
         ("lock", "write", "3", "false", Err("must be `fail`")),
+        ("once", "request", "1", r#"{"error":"busy"}"#, Err("must be `fail`")),
+        ("register", "cas", "[1,2]", "[[false,3]]", Err("must be `fail`")),
+        ("register", "cas", "[1,2]", r#"[{"error":"busy"}]"#, Err("must be `fail`")),
         ("echo", "echo", "1", "2", Ok("2")),
         ("bank", "read", "null", r#"{"0":null}"#, Ok(r#"{"0":null}"#)),
         ("register", "read", "null", "17", Ok("17")),

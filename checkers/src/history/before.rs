@@ -7,7 +7,7 @@
 mod attempts;
 mod contents;
 
-use super::{Event, EventType, EventView, History, OpIndex, OpView, Process, TAKES};
+use super::{Event, EventType, History, OpIndex, OpView, Process, TAKES};
 use crate::FxSet;
 use crate::final_phase::{MAIN_PHASE, nemesis_events};
 use crate::invariants::feed::is_feed;
@@ -109,20 +109,16 @@ impl History {
     /// value. All events keep their indices. Transactions and writes of registers stay as they are.
     pub fn apply_setup(&mut self) {
         let is_init = |op: &OpView<'_>| op.f().as_str() == "init";
-        let others = || self.ops().filter(|op| !is_init(op));
-        let Some(first) = others().next().filter(|op| op.position > 0) else { return };
+        let first = self.ops().find(|op| !is_init(op)).filter(|op| op.position > 0);
+        let Some(first) = first else { return };
         let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
         let is_done =
             |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(first.invoke.index);
-        let begin = others().map(|op| op.invoke.recorded_time()).min();
-        // Beside such a status, all other results may be refusals, as those of `SETNX` are.
-        let is_yes = |it: &Value| it.is_success() || *it == Value::Int(1);
-        let has_status = inits().any(|op| op.output().is_some_and(is_yes));
-        let has_set = |op: &OpView<'_>| {
-            let is_other = |it: &Value| !has_status && *it != Value::Bool(false) && !it.has_error();
-            op.output().is_some_and(|it| is_yes(it) || is_other(it))
-                && op.complete.map(EventView::recorded_time) <= begin
-        };
+        // If the results differ, some may be refusals, as those of `SETNX` are.
+        let results: BTreeSet<_> = inits().filter_map(|op| op.output()).collect();
+        let is_usual = |it: &Value| results.len() == 1 && *it != false.into() && !it.has_error();
+        let is_set = |it: &Value| *it == value || it.is_success() || is_usual(it);
+        let has_set = |op: &OpView<'_>| op.output().is_some_and(is_set);
         let keys = inits().filter(has_set).map(|op| op.key());
         let (verbs, keys) = (self.verbs(), keys.collect::<BTreeSet<_>>());
         let finds_items = |op: OpView<'_>| {

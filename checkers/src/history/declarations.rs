@@ -233,8 +233,11 @@ impl History {
     /// At equal times, an operation begins first, unless its client has just ended one. If it then
     /// follows the end of another client's operation, all operations that touch in time overlap.
     pub fn in_order_of_times(&self) -> Option<History> {
-        if self.hides_order() {
-            // Nothing shows where such an event belongs.
+        let inits = self.nemesis().filter(|event| event.f().as_str() == "init");
+        let setup = inits.map(EventView::recorded_time).max();
+        let is_early = |end| self.ops().any(|op| op.invoke.recorded_time() < end);
+        if self.hides_order() || setup.is_some_and(is_early) {
+            // Nothing shows where such an event belongs, and a late `init` is no initial value.
             return Some(History::default());
         }
         self.events()

@@ -86,7 +86,9 @@ impl<'a> OpView<'a> {
         let has_receipt = ADDS.contains(&self.verb()) && self.input().as_map().is_none();
         let is_content = |it: &Value| it.as_map().is_some() && !has_receipt;
         let is_plain = |it: &Value| !it.is_null() && it.as_items().is_none() && !is_content(it);
-        self.output().filter(|result| has_argument && is_plain(result) && *result != self.input())
+        let is_row = |it: &Value| matches!(it.as_list(), Some([only]) if is_plain(only));
+        let fits = |it: &Value| is_plain(it) || is_row(it) && self.verb() == "write";
+        self.output().filter(|result| has_argument && fits(result) && *result != self.input())
     }
 
     /// Returns the value that describes the operation best: its result, the steps that only its

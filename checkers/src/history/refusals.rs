@@ -53,7 +53,12 @@ impl History {
             Some(Value::Null) if adds(op) || sets(op) => {
                 names.contains(op.f()) || op.verb() == "cas" && !names.is_empty()
             }
-            Some(it) => it.has_error() && it != op.input() && !ASKS.contains(&op.verb()),
+            Some(it) => {
+                it.has_error()
+                    && it != op.input()
+                    && !ASKS.contains(&op.verb())
+                    && success(op).is_none()
+            }
             None => false,
         };
         let open: Vec<_> = self.ops().filter(is_open).collect();

@@ -54,6 +54,7 @@ pub(super) fn with_results(
     let strip = LazyCell::new(|| super::strip_any(last.chain([context.history.initial()])));
     let begins_with_piece =
         |text: &str| (1..=text.len()).any(|end| text.get(..end).and_then(&*strip) == Some(""));
+    let adds_status = context.group.ops().any(|op| op.input().is_success());
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|it| *it != op.input() && success(op).is_none());
         let items = result.and_then(Value::as_list).unwrap_or_default();
@@ -62,7 +63,7 @@ pub(super) fn with_results(
             // The status of a write, such as an ETag, may end with a piece, but rarely has two.
             ("write", Some(rest)) => strip(rest).is_some() || text.is_some_and(begins_with_piece),
             ("append", Some(_)) => true,
-            ("write", _) if matches!(items, [only] if only.is_success()) => false,
+            ("write", _) if matches!(items, [only] if only.is_success() && !adds_status) => false,
             (verb, _) => !items.is_empty() && matches!(verb, "add" | "append" | "write"),
         }
     };

@@ -424,9 +424,7 @@ pub(crate) fn set_operation<'a>(
         _ => return Err(unsupported(op, "a set of single elements")),
     };
     let output = match (input, success(op).or(status), op.outcome) {
-        (_, _, EventType::Fail) | (Contains, _, EventType::Info | EventType::Invoke) => {
-            return Ok(None);
-        }
+        (_, _, EventType::Fail) | (Contains, _, EventType::Info) => return Ok(None),
         (Remove, ..) if op.input().is_null() => {
             return Err(malformed_input(op, "the element to remove"));
         }

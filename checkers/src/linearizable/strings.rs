@@ -46,8 +46,9 @@ fn lists(group: &KeyGroup<'_>) -> Option<Vec<(OpIndex, Name, Value)>> {
     let mut events = Vec::new();
     for op in group.ops() {
         let name = names.iter().find(|name| name.as_str() == op.verb())?;
-        let is_other =
-            |it: &Value| it.as_str().is_some() && it != op.input() || it.as_list().is_some();
+        let is_other = |it: &Value| {
+            it.as_str().is_some() && it != op.input() || matches!(it.as_list(), Some([_, ..]))
+        };
         for event in [Some(op.invoke), op.complete].into_iter().flatten() {
             let value = match (name.as_str(), event.kind()) {
                 ("append", _) => event.value().clone(),

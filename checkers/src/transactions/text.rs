@@ -11,7 +11,7 @@ const LIST_MAX: usize = 12;
 /// The number of elements shown from the end of a long list within a transaction.
 const ENDING: usize = 3;
 /// The maximum number of micro-operations that are shown for a transaction.
-const OPS_MAX: usize = 12;
+pub(super) const OPS_MAX: usize = 12;
 
 /// Formats a value, such as `x` or `7`. Strings are quoted only if necessary.
 pub(super) fn value(value: &Value) -> String {

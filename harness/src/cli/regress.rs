@@ -9,7 +9,6 @@ use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
 use quorate_checkers::{checker::STATS, verdict::Verdict};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -72,7 +71,7 @@ fn files(path: &Path) -> Result<Vec<PathBuf>> {
 }
 
 fn read(path: &Path) -> Result<Run> {
-    let mut plan = results::parse_plan(path, fs::read_to_string(path))?;
+    let mut plan = results::read_plan(path)?;
     plan.command = format!("quorate regress {}", quote(&path.display().to_string()));
     let refuse = |error| usage_error(format!("{}: {error:#}", path.display()));
     Ok(Run { completes_schedule: true, ..resolve_again(plan).map_err(refuse)? })

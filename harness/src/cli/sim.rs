@@ -10,7 +10,6 @@ use crate::run::results::{self, file};
 use anyhow::Result;
 use quorate_checkers::verdict::Valid;
 use quorate_targets::sim::Conditions;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -83,7 +82,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 
 /// Reads a plan from a file, and turns the plan of a real run into a simulation.
 fn read(path: &Path) -> Result<Run> {
-    let mut plan = results::parse_plan(path, fs::read_to_string(path))?;
+    let mut plan = results::read_plan(path)?;
     // A simulation's plan already has the command that repeats it. The command of a real run
     // would not simulate it.
     if !plan.is_simulated() {

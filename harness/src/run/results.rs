@@ -271,6 +271,13 @@ pub fn parse_plan(path: &Path, text: io::Result<String>) -> Result<Plan> {
     Ok(plan)
 }
 
+/// Reads a plan that is to be repeated.
+pub fn read_plan(path: &Path) -> Result<Plan> {
+    let plan = parse_plan(path, fs::read_to_string(path))?;
+    let why = format!("the plan of an exercise hides its bug; repeat it with `{}`", plan.command);
+    if plan.is_exercise() { Err(usage_error(why)) } else { Ok(plan) }
+}
+
 /// Checks whether a path is a run folder: a folder with a history.
 pub fn is_run(path: &Path) -> bool {
     path.is_dir() && path.join(file::HISTORY).is_file()

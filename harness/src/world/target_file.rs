@@ -145,13 +145,13 @@ pub(super) fn start(
     let client = builtin::Client::of(deployment, &members, keys.as_ref());
     let client = client.map_err(StartError::FirstOperation)?;
     let is_sql = client.as_ref().is_some_and(|client| schemes::is_sql(client.scheme));
-    let leader_command = deployment.file().commands(1).leader;
-    if cluster.is_none() && (members.len() == 1 || is_sql && leader_command.is_none()) {
+    let has_command = deployment.file().has_leader_command();
+    if cluster.is_none() && (members.len() == 1 || is_sql && !has_command) {
         // No fault needs a status, whose connection a pooler may then deny to a client.
         return Ok(world);
     }
     let source = Arc::new(match client {
-        Some(client) if leader_command.is_none() => StatusSource::built_in(client, plan),
+        Some(client) if !has_command => StatusSource::built_in(client, plan),
         _ => StatusSource::Commands(deployment.clone()),
     });
     world.threads.runtime.spawn(statuses::poll(world.statuses.clone(), source.clone(), members));

@@ -89,6 +89,7 @@ fn progress_hints_and_further_runs_are_recorded() {
     assert!(say(&[], 0).contains("any-node-will-do       easy     started"));
     let error = quorate(folder.path(), &["why", "learn/any-node-will-do/1"]);
     assert!(String::from_utf8_lossy(&error.stderr).contains("an exercise hides its bug"));
+    expect(&quorate(folder.path(), &["regress", "learn/any-node-will-do/1/plan.json"]), 254);
     let error = quorate(folder.path(), &["learn", "any-nod"]);
     assert!(String::from_utf8_lossy(&error.stderr).contains("any-node-will-do"));
     let error = quorate(folder.path(), &["learn", "1", "--defect", "x"]);

@@ -3,14 +3,12 @@
 use super::{INITIAL, NON_REPEATABLE, Node, ReadsFrom};
 use crate::evidence::{self, Cycle, Evidence};
 use crate::history::OpIndex;
-use crate::transactions::{Action, KeyId, MicroOp, Outcome, TxnId, ValueId, text};
+use crate::transactions::text::{self, OPS_MAX};
+use crate::transactions::{Action, KeyId, MicroOp, Outcome, TxnId, ValueId};
 use crate::verdict::Anomaly;
 
 /// The number of flaws of each kind that are reported individually; all are counted.
 const REPORTED_MAX: usize = 32;
-
-/// The maximum number of micro-operations that are shown for a transaction.
-const SHOWN_MAX: usize = 12;
 
 /// The name of the checker in anomalies.
 pub const CHECKER: &str = "isolation";
@@ -93,8 +91,8 @@ impl ReadsFrom<'_> {
             return format!("{text} {}", lists.txn_text(id.0).trim_matches(['(', ')']));
         }
         let ops = self.table.ops(id);
-        let shown = ops.iter().take(SHOWN_MAX).map(|op| format!(" {}", self.op_text(*op)));
-        let more = (ops.len() > SHOWN_MAX).then(|| format!(" and {} more", ops.len() - SHOWN_MAX));
+        let shown = ops.iter().take(OPS_MAX).map(|op| format!(" {}", self.op_text(*op)));
+        let more = (ops.len() > OPS_MAX).then(|| format!(" and {} more", ops.len() - OPS_MAX));
         text + &shown.chain(more).collect::<Vec<_>>().join(",")
     }
 

@@ -234,6 +234,11 @@ impl TargetFile {
         self.commands(1).start.is_some()
     }
 
+    /// Returns whether any node has the command `leader`.
+    pub fn has_leader_command(&self) -> bool {
+        self.own.values().chain([&self.commands]).any(|it| it.leader.is_some())
+    }
+
     /// Returns whether the database was already running: no command of the file starts it.
     pub fn is_running(&self) -> bool {
         let is_set_up = self.commands(1).setup.is_some() || self.bootstrap.is_some();
