@@ -23,7 +23,7 @@ pub struct Counts {
     pub ok: u64,
     /// Operations that certainly did not take effect.
     pub fail: u64,
-    /// Operations with an unknown outcome, including unfinished ones.
+    /// Operations with an unknown outcome, including unfinished ones and those that return errors.
     pub info: u64,
 }
 
@@ -42,8 +42,9 @@ impl Counts {
 pub fn count(history: &History) -> (Counts, BTreeMap<String, Counts>) {
     let (mut total, mut by_f) = (Counts::default(), BTreeMap::<&str, Counts>::new());
     for op in history.ops() {
-        total.add(op.outcome);
-        by_f.entry(op.f().as_str()).or_default().add(op.outcome);
+        let outcome = if op.returned_error() { EventType::Info } else { op.outcome };
+        total.add(outcome);
+        by_f.entry(op.f().as_str()).or_default().add(outcome);
     }
     (total, by_f.into_iter().map(|(f, counts)| (f.to_string(), counts)).collect())
 }

@@ -96,6 +96,11 @@ impl Run {
     /// Carries the run out in an empty folder. Shows its progress on stderr, unless it is `quiet`.
     pub fn carry_out(mut self, folder: PathBuf, quiet: bool) -> Result<FinishedRun> {
         let lock = FolderLock::new(&folder);
+        // Options cannot express recorded operations.
+        if self.plan.script.is_some() && self.plan.command == self.plan.command_line() {
+            let repeat = if self.plan.is_simulated() { "sim --plan" } else { "regress" };
+            self.plan.command = crate::plan::command::about(repeat, &folder.join(file::PLAN));
+        }
         results::write_json(&folder.join(file::PLAN), &self.plan)?;
         let mut progress = Progress::new(quiet);
         progress.print_line(&format!("{}  in {}", self.plan.command, folder.display()));

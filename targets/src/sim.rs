@@ -44,7 +44,7 @@ pub use disk::{DiskBehaviour, Survival};
 pub use event::{Output, SetupError, Stop, Token, Violation};
 pub use fault::{Fault, Injected};
 pub use message_log::{MessageLog, MessageRecord, RoleChange};
-pub use network::{Gate, Link};
+pub use network::{Gate, Link, is_default};
 pub(crate) use observe::violation;
 pub use observe::{Broken, Checked, CoverageCounters, NodeEvent, Observer, View};
 pub use pool::Retries;

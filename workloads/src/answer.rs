@@ -100,10 +100,8 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     let argument = &sent.value;
     let is = |fits: &dyn Fn(&Value) -> bool| returned.as_ref().is_some_and(fits);
     let (fits, expected) = if (workload, sent.f.as_str()) == ("watch", "put") {
-        let is_put = |returned: &Value| match returned.as_list() {
-            Some([Value::Int(_), put]) => put == argument,
-            _ => false,
-        };
+        let is_put =
+            |it: &Value| matches!(it.as_list(), Some([Value::Int(_), put]) if put == argument);
         (is(&is_put), format!("[revision,{argument}]"))
     } else if is_transaction(argument) {
         let all_fit = |returned: &Value| {

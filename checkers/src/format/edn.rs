@@ -57,10 +57,7 @@ impl<'a> Scanner<'a> {
 
     /// Returns the next form, if there is one.
     pub(crate) fn next(&mut self) -> Result<Option<Value>, EdnError> {
-        match self.peek()? {
-            Some(_) => self.value(0).map(Some),
-            None => Ok(None),
-        }
+        self.peek()?.map(|_| self.value(0)).transpose()
     }
 
     pub(crate) fn error<T>(&self, problem: impl Into<String>) -> Result<T, EdnError> {

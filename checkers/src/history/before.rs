@@ -118,7 +118,8 @@ impl History {
         let results: BTreeSet<_> = inits().filter_map(|op| op.output()).collect();
         let is_usual = |it: &Value| results.len() == 1 && *it != false.into() && !it.has_error();
         let is_set = |it: &Value| *it == value || it.is_success() || is_usual(it);
-        let has_set = |op: &OpView<'_>| op.output().is_some_and(is_set);
+        let has_set =
+            |op: &OpView<'_>| op.output().is_some_and(is_set) && success(op) != Some(false);
         let keys = inits().filter(has_set).map(|op| op.key());
         let (verbs, keys) = (self.verbs(), keys.collect::<BTreeSet<_>>());
         let finds_items = |op: OpView<'_>| {

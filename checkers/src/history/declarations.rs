@@ -233,8 +233,9 @@ impl History {
     /// At equal times, an operation begins first, unless its client has just ended one. If it then
     /// follows the end of another client's operation, all operations that touch in time overlap.
     pub fn in_order_of_times(&self) -> Option<History> {
-        let inits = self.nemesis().filter(|event| event.f().as_str() == "init");
-        let setup = inits.map(EventView::recorded_time).max();
+        let inits = self.events().iter().take_while(|event| event.process() == Process::Nemesis);
+        let inits = inits.filter(|event| event.f().as_str() == "init");
+        let setup = self.declared(INITIAL).and_then(|_| inits.map(EventView::recorded_time).max());
         let is_early = |end| self.ops().any(|op| op.invoke.recorded_time() < end);
         if self.hides_order() || setup.is_some_and(is_early) {
             // Nothing shows where such an event belongs, and a late `init` is no initial value.

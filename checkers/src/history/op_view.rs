@@ -1,6 +1,7 @@
 //! An operation as checkers see it.
 
 use super::{EventType, EventView, OpIndex, Process};
+use crate::linearizable::success;
 use crate::value::{Name, Value};
 
 /// The [verbs](OpView::verb) of the operations that add one item to an object.
@@ -77,6 +78,16 @@ impl<'a> OpView<'a> {
     pub fn written(&self) -> &'a Value {
         let both = self.input().as_list().filter(|_| self.verb() == "cas");
         both.and_then(<[Value]>::last).unwrap_or(self.input())
+    }
+
+    /// Returns whether a change returned [an error](Value::has_error) that its argument lacks.
+    pub(crate) fn returned_error(&self) -> bool {
+        let Some(result) = self.output().filter(|it| it.has_error()) else { return false };
+        let fields = result.as_map().unwrap_or_default();
+        let own = self.input().as_map().filter(|_| self.input().has_error());
+        let repeats = own.is_some_and(|own| own.iter().all(|field| fields.contains(field)));
+        let is_change = !ASKS.contains(&self.verb()) && self.verb() != "echo";
+        is_change && !repeats && result != self.input() && success(self).is_none()
     }
 
     /// Returns the result if it makes sense only beside the argument, like that of `contains 1`.

@@ -1,7 +1,7 @@
 //! Results that may mean something else: statuses of adds that were refused although they were
 //! recorded as `ok`, default values that mean a missing key, and deletes that found nothing.
 
-use super::{ADDS, ASKS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
+use super::{ADDS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
 use crate::linearizable::{Returns, last_pieces, refusal, returns, strip_any, success};
 use crate::transactions::steps;
 use crate::value::Value;
@@ -53,13 +53,8 @@ impl History {
             Some(Value::Null) if adds(op) || sets(op) => {
                 names.contains(op.f()) || op.verb() == "cas" && !names.is_empty()
             }
-            Some(it) => {
-                it.has_error()
-                    && it != op.input()
-                    && !ASKS.contains(&op.verb())
-                    && success(op).is_none()
-            }
-            None => false,
+            Some(Value::Bool(false)) => matches!(op.verb(), "assign" | "redrive" | "subscribe"),
+            _ => op.returned_error(),
         };
         let open: Vec<_> = self.ops().filter(is_open).collect();
         let (first, mut events) = (*open.first()?, self.events().to_vec());

@@ -54,7 +54,8 @@ pub(super) fn with_results(
     let strip = LazyCell::new(|| super::strip_any(last.chain([context.history.initial()])));
     let begins_with_piece =
         |text: &str| (1..=text.len()).any(|end| text.get(..end).and_then(&*strip) == Some(""));
-    let adds_status = context.group.ops().any(|op| op.input().is_success());
+    let mut stored = context.group.ops().map(|op| op.input()).chain([context.history.initial()]);
+    let adds_status = stored.any(|it| it.items_or_self().iter().any(Value::is_success));
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|it| *it != op.input() && success(op).is_none());
         let items = result.and_then(Value::as_list).unwrap_or_default();

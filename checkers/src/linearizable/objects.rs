@@ -194,8 +194,9 @@ pub(crate) fn unclear_tokens(
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
     let differ = || numbers().min() != numbers().max();
     // No status needs more than 64 bits.
+    let may_be_code = |op: &OpView<'_>| matches!(op.output(), Some(Value::Int(..=0)));
     let is_big = |op: &OpView<'_>| matches!(op.output(), Some(Value::BigInt(_)));
-    let falls = fall.is_some_and(|(ops, _)| !ops.iter().any(is_big) || numbers().any(|it| it <= 0));
+    let falls = fall.is_some_and(|(ops, _)| !ops.iter().any(is_big) || ops.iter().any(may_be_code));
     let matters = || if is_violation { differ() } else { falls };
     let why = "acquires return numbers that may be a status or a fencing token; record a status \
                as true or false";

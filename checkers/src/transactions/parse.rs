@@ -65,7 +65,8 @@ const WRITTEN: &str = "the written value (null is a delete only if such a write 
                        read returns null or you give --initial null)";
 const PREDICATE: &str = "a predicate: true, [\"=\", value] or [\"mod\", n, r] with 0 <= r < n";
 const ROWS: &str = "a map of keys to values, none of them null";
-const DELETED: &str = "no result; record a delete that found no row as [\"r\", key, null]";
+const DELETED: &str =
+    "no result or condition; record a delete that found no row as [\"r\", key, null]";
 const NO_KEY: &str = "no key outside the micro-operations";
 const SPACE: &str = "fewer than 2^32 micro-operations, list elements and rows in total";
 
@@ -333,8 +334,15 @@ fn add_micro_ops<'h>(
             }
             ("append", _, None) => Action::Append(table.value_id(value)),
             ("insert", _, Some(_)) => Action::Insert(table.value_id(value)),
-            ("delete", _, Some(_)) if is_unknown || value.is_null() => Action::Delete,
-            ("delete", _, Some(_)) => return Err(malformed("[2]", DELETED, value)),
+            ("delete", _, Some(_)) => {
+                let sent = invoked.get(position).and_then(|it| it.as_list()?.get(2));
+                match [value].into_iter().chain(sent).find(|it| !it.is_null()) {
+                    Some(it) if op.outcome != EventType::Fail => {
+                        return Err(malformed("[2]", DELETED, it));
+                    }
+                    _ => Action::Delete,
+                }
+            }
             _ => return Err(malformed("[0]", rows.map_or(NAME, |_| ROW_NAME), name)),
         };
         table.push(key, action);

@@ -61,7 +61,8 @@ impl VersionOrderSearch<'_> {
         let search_order = |rule: Rule| search(facts, &time, rule, self.steps, self.stop);
         let gave_up = || Conclusion::unknown(format!("The search for a {model} order gave up."));
         let no = |proof: &[_]| Conclusion::of(vec![explain::impossible(self.table, model, proof)]);
-        let inserts = self.facts.inserted_over || self.facts.has(ObservationKind::Insert);
+        let inserts = self.facts.inserted_over
+            || self.facts.observations.iter().any(|it| it.kind == ObservationKind::Insert);
         if !self.facts.inserted_over {
             match search_order(strong) {
                 Solution::Possible => return Some(Conclusion::default()),

@@ -356,7 +356,8 @@ fn carry_out(args: &Args, run: Run, name: Option<&str>) -> Result<(FinishedRun, 
         let severity = |FinishedRun { verdict, .. }: &FinishedRun, model: Valid| {
             (verdict.valid == Valid::False, model == Valid::False, verdict.valid == Valid::Unknown)
         };
-        let own = Run::new(Plan { script: None, ..done.plan.clone() }, file)?;
+        let own =
+            Run::new(Plan { script: None, command: String::new(), ..done.plan.clone() }, file)?;
         let (next, shown, model) = carry_out(args, own, name)?;
         if is_untested || severity(&next, model) > severity(&done, consistent) {
             return Ok((next, shown, model));

@@ -923,3 +923,18 @@ fn a_long_proof_by_cases_shows_the_read_that_it_blames() {
         |line: &str| line.contains("401") && line.contains(" ok ") && line.contains("read");
     assert!(text.lines().any(is_read) && text.contains("more; see `--format json`"), "{text}");
 }
+
+#[test]
+fn a_run_with_recorded_operations_is_repeated_by_its_command() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    let targets = "paxos-kv,raft-kv:bug=follower-read";
+    let options = "--sim -q -t 1s -r 50 --nemesis none --seed 15";
+    expect(&run(&format!("compare --targets {targets} {options}")), 0);
+    let read = |name: &str| std::fs::read_to_string(bench.path().join("results/latest").join(name));
+    let plan: serde_json::Value = serde_json::from_str(&read("plan.json").unwrap()).unwrap();
+    assert!(plan["script"].is_object());
+    let history = read("history.jsonl").unwrap();
+    expect(&run(plan["command"].as_str().unwrap().strip_prefix("quorate ").unwrap()), 1);
+    assert!(history == read("history.jsonl").unwrap());
+}

@@ -108,13 +108,11 @@ impl Eventual {
         let put = |(key, cell): (&Key, &Cell)| Record::Put { key: key.clone(), cell: cell.clone() };
         records.extend(self.store.iter().map(put));
         for (home, hints) in &self.hints {
-            for (key, cell) in hints.clone() {
-                records.push(Record::Hint { home: *home, key, cell });
-            }
+            let hint = |(key, cell)| Record::Hint { home: *home, key, cell };
+            records.extend(hints.clone().into_iter().map(hint));
         }
-        for (key, cell) in self.issued.own.clone() {
-            records.push(Record::Issued { session: None, key, cell });
-        }
+        let issued = |(key, cell)| Record::Issued { session: None, key, cell };
+        records.extend(self.issued.own.clone().into_iter().map(issued));
         records.push(Record::Sessions(self.issued.sessions.clone()));
         // Counts only new records; otherwise, a large state would be rewritten at every step.
         self.records = 0;

@@ -88,10 +88,8 @@ impl Store {
     /// [`UndoLog::from`].
     pub(super) fn get_at(&self, key: &str, at: Index, undo_log: &UndoLog) -> Value {
         let later = undo_log.replaced.range((key.to_owned(), at.next())..);
-        match later.take_while(|((found, _), _)| found == key).next() {
-            Some((_, value)) => value.clone(),
-            None => self.get(key),
-        }
+        let first = later.take_while(|((found, _), _)| found == key).next();
+        first.map_or_else(|| self.get(key), |(_, value)| value.clone())
     }
 }
 
@@ -108,10 +106,7 @@ impl UndoLog {
     /// index.
     pub(crate) fn keep(&mut self, from: Option<Index>) {
         self.from = from;
-        let keep = match from {
-            Some(from) => self.order.split_off(&from.next()),
-            None => BTreeMap::new(),
-        };
+        let keep = from.map(|from| self.order.split_off(&from.next())).unwrap_or_default();
         for (at, keys) in std::mem::replace(&mut self.order, keep) {
             for key in keys {
                 self.replaced.remove(&(key, at));

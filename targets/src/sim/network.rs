@@ -80,7 +80,8 @@ pub enum Gate {
     Held,
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+/// Checks whether a value is the default, which serialization can omit.
+pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 

@@ -101,10 +101,7 @@ impl fmt::Display for Entry {
         }
         let kind = format!("{:?}", self.kind).to_lowercase();
         write!(f, "{} {kind:<7} {nodes:<7} #{}", self.time, self.number)?;
-        match &self.text {
-            Some(text) => write!(f, " {text}"),
-            None => Ok(()),
-        }
+        self.text.iter().try_for_each(|text| write!(f, " {text}"))
     }
 }
 

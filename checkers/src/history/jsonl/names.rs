@@ -17,10 +17,8 @@ pub(crate) struct Names {
 impl Names {
     /// Returns the name with this text.
     pub(crate) fn get(&mut self, text: &str) -> Name {
-        if let Some(name) = self.recent.iter().find(|name| name.as_str() == text) {
-            return name.clone();
-        }
-        if let Some(name) = self.all.get(text) {
+        let recent = self.recent.iter().find(|name| name.as_str() == text);
+        if let Some(name) = recent.or_else(|| self.all.get(text)) {
             return name.clone();
         }
         let name = Name::from(text);

@@ -89,9 +89,8 @@ impl<'a> Feed<'a> {
         let mut feed = Feed::default();
         for op in ops.filter(|op| op.outcome != EventType::Fail) {
             feed.key = op.key();
-            let repeats_error = |it: &Value| op.input().has_error() && it.get("event").is_some();
             let (added, form) = match (op.f().as_str(), op.output()) {
-                ("append", Some(result)) if result.has_error() && !repeats_error(result) => {
+                ("append", _) if op.returned_error() => {
                     (Err(Malformed), "be recorded as `fail` or `info` if it returned an error")
                 }
                 ("append", _) => (

@@ -180,10 +180,8 @@ impl<'a> Clusters<'a> {
                 self.observe(value as ValueId, first_end)?;
             }
         }
-        match self.calls.iter().position(|call| matches!(call.action, Action::Contradiction(_))) {
-            Some(index) => Err(Conflict::Contradiction(index as u32)),
-            None => Ok(()),
-        }
+        let found = self.calls.iter().position(|it| matches!(it.action, Action::Contradiction(_)));
+        found.map_or(Ok(()), |index| Err(Conflict::Contradiction(index as u32)))
     }
 
     /// Marks the installer of a value as having taken effect, or blames the read `by` if there is

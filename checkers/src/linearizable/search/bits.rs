@@ -4,6 +4,12 @@
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Bits<const N: usize>([u64; N]);
 
+impl<const N: usize> Default for Bits<N> {
+    fn default() -> Self {
+        Bits::EMPTY
+    }
+}
+
 impl<const N: usize> Bits<N> {
     pub(super) const EMPTY: Self = Bits([0; N]);
 

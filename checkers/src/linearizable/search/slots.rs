@@ -13,6 +13,7 @@ struct Slot {
     deadline: u64,
 }
 
+#[derive(Default)]
 pub(super) struct Slots<const N: usize> {
     /// Slots in use.
     pub(super) all: Bits<N>,
@@ -32,17 +33,7 @@ pub(super) struct Slots<const N: usize> {
 
 impl<const N: usize> Slots<N> {
     pub(super) fn new(calls: usize) -> Self {
-        Slots {
-            all: Bits::EMPTY,
-            observers: Bits::EMPTY,
-            overwriters: Bits::EMPTY,
-            crashed: Vec::new(),
-            replacements: Replacements::default(),
-            crashed_at: FxMap::default(),
-            list: Vec::new(),
-            free: Vec::new(),
-            slot_of: vec![0; calls],
-        }
+        Slots { slot_of: vec![0; calls], ..Slots::default() }
     }
 
     /// Adds a call that was invoked.

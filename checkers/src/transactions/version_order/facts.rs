@@ -134,11 +134,6 @@ impl VersionFacts {
         self.observations.push(Observation { reader, versions, kind });
     }
 
-    /// Returns whether there is an observation of this kind.
-    pub(super) fn has(&self, kind: ObservationKind) -> bool {
-        self.observations.iter().any(|observation| observation.kind == kind)
-    }
-
     /// Sorts the writers of each key into the likeliest order. Must be called after everything
     /// was added.
     pub(in crate::transactions) fn arrange(self, table: &Table) -> VersionFacts {

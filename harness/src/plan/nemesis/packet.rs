@@ -11,7 +11,7 @@ use crate::plan::nemesis::deck::Deck;
 use crate::plan::nemesis::kind::{FaultActions, Kind};
 use crate::plan::nemesis::{Aim, FaultOutcome, NodeSelection};
 use quorate_targets::node::NodeId;
-use quorate_targets::sim::{Delay, Link, Nanos, Ppm};
+use quorate_targets::sim::{Delay, Link, Nanos, Ppm, is_default};
 use rand::{Rng, RngExt};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
@@ -109,10 +109,6 @@ pub struct Packet {
     /// The bandwidth, in kilobits per second.
     #[serde(skip_serializing_if = "is_default")]
     pub rate_kbit: u64,
-}
-
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }
 
 quorate_checkers::named_enum! {

@@ -181,9 +181,7 @@ impl Client {
         let reads: Vec<_> = keys.keys().map(|key| gateway::range(key, self.serializable)).collect();
         // This step only reads, so a failure has no effect.
         let read = self.gateway.txn(&[], &reads, &[]).await.map_err(CallError::into_refused);
-        for found in read?.1 {
-            keys.insert(found.key.clone(), found);
-        }
+        keys.extend(read?.1.into_iter().map(|found| (found.key.clone(), found)));
         let compare: Vec<_> = keys.iter().map(|(key, it)| has_revision(key, it.revision)).collect();
         let mut written = BTreeMap::new();
         let done = ops.into_iter().map(|op| carry_out(op, &mut keys, &mut written)).collect();

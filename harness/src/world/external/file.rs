@@ -236,7 +236,7 @@ impl TargetFile {
 
     /// Returns whether any node has the command `leader`.
     pub fn has_leader_command(&self) -> bool {
-        self.own.values().chain([&self.commands]).any(|it| it.leader.is_some())
+        (1..=self.nodes).any(|number| self.commands(number).leader.is_some())
     }
 
     /// Returns whether the database was already running: no command of the file starts it.
