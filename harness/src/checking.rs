@@ -309,7 +309,9 @@ fn missing_evidence(history: &History) -> Option<&'static str> {
     // In a run, the checker `stats` already reports the operations that never succeeded.
     let is_run = LazyCell::new(|| history.is_run());
     let counts = |op: &OpView<'_>| !is_setup(op) || *is_run;
-    let having = |outcome| history.ops().filter(move |op| op.outcome == outcome && counts(op));
+    let outcome_of =
+        |op: &OpView<'_>| if op.returned_error() { EventType::Info } else { op.outcome };
+    let having = |outcome| history.ops().filter(move |op| outcome_of(op) == outcome && counts(op));
     if having(EventType::Ok).next().is_none() {
         let has_asked = history.ops().any(asks) && having(EventType::Info).next().is_some();
         return (has_asked || history.names().contains("txn")).then_some(NO_SUCCESS);

@@ -127,7 +127,7 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
     let counts = match (workload, sent.f.as_str()) {
         ("lock", "write") | ("set", "remove") => true,
         (_, "cas" | "acquire" | "insert") => sent.value != Value::Int(0),
-        ("feed", _) | (_, "transfer" | "enqueue" | "write" | "add") => false,
+        ("feed", _) | (_, "transfer" | "enqueue" | "redrive" | "write" | "add") => false,
         _ => return false,
     };
     let status = status(returned);
@@ -187,7 +187,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 52] = [
+    const ANSWERS: [Row; 53] = [
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),
@@ -213,6 +213,7 @@ mod tests {
         ("once", "request", "1", r#"{"error":"busy"}"#, Err("must be `fail`")),
         ("register", "cas", "[1,2]", "[[false,3]]", Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"[{"error":"busy"}]"#, Err("must be `fail`")),
+        ("queue", "redrive", "null", "false", Err("must be `fail`")),
         ("echo", "echo", "1", "2", Ok("2")),
         ("bank", "read", "null", r#"{"0":null}"#, Ok(r#"{"0":null}"#)),
         ("register", "read", "null", "17", Ok("17")),

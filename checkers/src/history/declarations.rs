@@ -236,7 +236,8 @@ impl History {
         let inits = self.events().iter().take_while(|event| event.process() == Process::Nemesis);
         let inits = inits.filter(|event| event.f().as_str() == "init");
         let setup = self.declared(INITIAL).and_then(|_| inits.map(EventView::recorded_time).max());
-        let is_early = |end| self.ops().any(|op| op.invoke.recorded_time() < end);
+        let tie = i128::from(self.declared(TIES) == Some(&Value::Bool(true)));
+        let is_early = |end| self.ops().any(|op| op.invoke.recorded_time() - tie < end);
         if self.hides_order() || setup.is_some_and(is_early) {
             // Nothing shows where such an event belongs, and a late `init` is no initial value.
             return Some(History::default());

@@ -81,13 +81,14 @@ impl<'a> OpView<'a> {
     }
 
     /// Returns whether a change returned [an error](Value::has_error) that its argument lacks.
-    pub(crate) fn returned_error(&self) -> bool {
+    pub fn returned_error(&self) -> bool {
         let Some(result) = self.output().filter(|it| it.has_error()) else { return false };
-        let fields = result.as_map().unwrap_or_default();
-        let own = self.input().as_map().filter(|_| self.input().has_error());
-        let repeats = own.is_some_and(|own| own.iter().all(|field| fields.contains(field)));
+        let fields = result.items_or_self().first().and_then(Value::as_map);
+        let is_new = |field: &&_| !self.input().as_map().unwrap_or_default().contains(field);
+        let new = fields.map(|all| Value::Map(all.iter().filter(is_new).cloned().collect()));
+        let repeats = result == self.input() || new.is_some_and(|it| !it.has_error());
         let is_change = !ASKS.contains(&self.verb()) && self.verb() != "echo";
-        is_change && !repeats && result != self.input() && success(self).is_none()
+        is_change && !repeats && success(self).is_none()
     }
 
     /// Returns the result if it makes sense only beside the argument, like that of `contains 1`.

@@ -64,7 +64,7 @@ pub(super) fn with_results(
             // The status of a write, such as an ETag, may end with a piece, but rarely has two.
             ("write", Some(rest)) => strip(rest).is_some() || text.is_some_and(begins_with_piece),
             ("append", Some(_)) => true,
-            ("write", _) if matches!(items, [only] if only.is_success() && !adds_status) => false,
+            _ if matches!(items, [only] if only.is_success() && !adds_status) => false,
             (verb, _) => !items.is_empty() && matches!(verb, "add" | "append" | "write"),
         }
     };

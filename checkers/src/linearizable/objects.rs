@@ -182,13 +182,12 @@ pub(crate) fn unclear_tokens(
     }
     let all_have_codes = || {
         let all = group.history().ops().filter(|op| op.verb() == "acquire");
-        all.filter_map(|op| op.output()?.as_int()).all(|number| matches!(number, -1..=1))
+        let mut results = all.filter_map(|op| op.output());
+        results.clone().filter_map(Value::as_int).all(|number| matches!(number, -1..=1))
+            || results.any(|it| matches!(it, Value::Float(_) | Value::Decimal(_) | Value::Ratio(_)))
             || has_codes(group.history().ops())
     };
-    let is_odd = |it: &Value| {
-        matches!(it, Value::Int(-1) | Value::Float(_) | Value::Decimal(_) | Value::Ratio(_))
-    };
-    let may_be_status = (acquires().any(|op| op.output().is_some_and(is_odd))
+    let may_be_status = (numbers().any(|number| number == -1)
         || has_codes(group.ops())
         || *shared.has_codes.get_or_init(all_have_codes))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));

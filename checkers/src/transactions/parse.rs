@@ -311,6 +311,15 @@ fn add_micro_ops<'h>(
             && (op.outcome == EventType::Fail
                 || value.is_null()
                 || invoked.get(position) == Some(item));
+        let steps = invoked.get(position).into_iter().chain([item]);
+        for step in steps.filter(|_| rows.is_some() && op.outcome != EventType::Fail) {
+            if let Some([f, _, extra]) = step.as_list()
+                && f.as_str() == Some("delete")
+                && !extra.is_null()
+            {
+                return Err(malformed("[2]", DELETED, extra));
+            }
+        }
         let action = match (verb, value, rows) {
             ("r", ..) | ("rp", _, Some(_)) if is_unknown => Action::ReadUnknown,
             ("r", Value::List(list), None) => {
@@ -334,15 +343,7 @@ fn add_micro_ops<'h>(
             }
             ("append", _, None) => Action::Append(table.value_id(value)),
             ("insert", _, Some(_)) => Action::Insert(table.value_id(value)),
-            ("delete", _, Some(_)) => {
-                let sent = invoked.get(position).and_then(|it| it.as_list()?.get(2));
-                match [value].into_iter().chain(sent).find(|it| !it.is_null()) {
-                    Some(it) if op.outcome != EventType::Fail => {
-                        return Err(malformed("[2]", DELETED, it));
-                    }
-                    _ => Action::Delete,
-                }
-            }
+            ("delete", _, Some(_)) => Action::Delete,
             _ => return Err(malformed("[0]", rows.map_or(NAME, |_| ROW_NAME), name)),
         };
         table.push(key, action);

@@ -61,13 +61,14 @@ impl Args {
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     let output = &args.options.output;
-    let done = output.run_and_print(args.run()?)?;
+    let mut done = output.run_and_print(args.run()?)?;
     if args.shrink && done.verdict.valid == Valid::False {
         let shrunk = hunt::reduce(&done, output.quiet)?;
         if output.format == Format::Text {
             outln!("  shrunk   {}", hunt::describe_size(shrunk.after));
             outln!("  rerun    {} --events", shrunk.plan.command);
         }
+        done.plan = shrunk.plan;
     }
     if args.events {
         let text = events::of_plan(&done.plan)?;

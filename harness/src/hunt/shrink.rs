@@ -23,7 +23,6 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{self, Conditions, Delay, Detail};
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 /// A function that copies a part of the conditions.
@@ -270,8 +269,9 @@ impl Shrinker<'_> {
 
     /// Removes as many items as possible. `set` puts the remaining ones into a plan.
     fn reduce<T: Clone>(&mut self, items: Vec<T>, set: impl Fn(&mut Plan, &[T])) {
-        let Ok(()) = ddmin(self, items, &mut |shrinker: &mut Self, items: &[T]| {
-            Ok::<_, Infallible>(shrinker.change(|plan| set(plan, items)))
+        // An error only ends the search; the best plan stays.
+        let _ = ddmin(self, items, &mut |shrinker: &mut Self, items: &[T]| {
+            (!shrinker.is_over_budget()).then(|| shrinker.change(|plan| set(plan, items))).ok_or(())
         });
     }
 

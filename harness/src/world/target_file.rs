@@ -145,7 +145,7 @@ pub(super) fn start(
     let client = builtin::Client::of(deployment, &members, keys.as_ref());
     let client = client.map_err(StartError::FirstOperation)?;
     let is_sql = client.as_ref().is_some_and(|client| schemes::is_sql(client.scheme));
-    let has_command = deployment.file().has_leader_command();
+    let has_command = deployment.file().has_leader_command(plan.nodes);
     if cluster.is_none() && (members.len() == 1 || is_sql && !has_command) {
         // No fault needs a status, whose connection a pooler may then deny to a client.
         return Ok(world);

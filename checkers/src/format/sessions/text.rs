@@ -103,9 +103,9 @@ pub(in crate::format) fn read_awdit(input: impl Read) -> ParseResult<ParsedHisto
 
 fn number(text: &str) -> Result<i128, String> {
     let text = text.trim();
-    let fits = |n: &i128| (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(n);
-    let bounded = text.parse().ok().filter(fits);
-    bounded.ok_or_else(|| format!("`{text}` is not a 64-bit number"))
+    let signed = text.parse::<i64>().map(i128::from);
+    let number = signed.or_else(|_| text.parse::<u64>().map(i128::from));
+    number.map_err(|_| format!("`{text}` is not a 64-bit number"))
 }
 
 /// Calls `take` for each line that is not blank, with its number (from 1) and its trimmed text.

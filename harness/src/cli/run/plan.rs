@@ -271,7 +271,7 @@ fn aim_faults(plan: &mut Plan, file: Option<&TargetFile>, args: &RunOptions) -> 
                         there: leader = \"curl -s http://{ip}:4000/status | grep -q leader\"";
     let reports_leader = |(scheme, rest): (String, String)| schemes::reports_leader(&scheme, &rest);
     let has_leader = file.is_none_or(|file| {
-        file.has_leader_command() || file.client_url().is_some_and(reports_leader)
+        file.has_leader_command(plan.nodes) || file.client_url().is_some_and(reports_leader)
     });
     match (args.nemesis_aim, has_leader) {
         (FaultAim::Leader, _) if plan.is_leaderless() => {

@@ -234,9 +234,9 @@ impl TargetFile {
         self.commands(1).start.is_some()
     }
 
-    /// Returns whether any node has the command `leader`.
-    pub fn has_leader_command(&self) -> bool {
-        (1..=self.nodes).any(|number| self.commands(number).leader.is_some())
+    /// Returns whether one of so many `nodes` has the command `leader`.
+    pub fn has_leader_command(&self, nodes: u16) -> bool {
+        (1..=nodes).any(|number| self.commands(number).leader.is_some())
     }
 
     /// Returns whether the database was already running: no command of the file starts it.
