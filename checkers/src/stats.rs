@@ -42,7 +42,7 @@ impl Counts {
 pub fn count(history: &History) -> (Counts, BTreeMap<String, Counts>) {
     let (mut total, mut by_f) = (Counts::default(), BTreeMap::<&str, Counts>::new());
     for op in history.ops() {
-        let outcome = if op.returned_error() { EventType::Info } else { op.outcome };
+        let outcome = op.counted_outcome();
         total.add(outcome);
         by_f.entry(op.f().as_str()).or_default().add(outcome);
     }

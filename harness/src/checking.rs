@@ -171,7 +171,7 @@ fn check_until(
         doubts::doubt_other_models(history, &request.claims, &mut verdict);
     }
     if verdict.valid == Valid::True
-        && history.ops().all(|op| op.outcome != EventType::Ok || is_setup(&op))
+        && history.ops().all(|op| op.counted_outcome() != EventType::Ok || is_setup(&op))
     {
         verdict.notes.push(
             "no operation succeeded, apart from any setup, so the verdict says little".to_owned(),
@@ -309,9 +309,7 @@ fn missing_evidence(history: &History) -> Option<&'static str> {
     // In a run, the checker `stats` already reports the operations that never succeeded.
     let is_run = LazyCell::new(|| history.is_run());
     let counts = |op: &OpView<'_>| !is_setup(op) || *is_run;
-    let outcome_of =
-        |op: &OpView<'_>| if op.returned_error() { EventType::Info } else { op.outcome };
-    let having = |outcome| history.ops().filter(move |op| outcome_of(op) == outcome && counts(op));
+    let having = |it| history.ops().filter(move |op| op.counted_outcome() == it && counts(op));
     if having(EventType::Ok).next().is_none() {
         let has_asked = history.ops().any(asks) && having(EventType::Info).next().is_some();
         return (has_asked || history.names().contains("txn")).then_some(NO_SUCCESS);

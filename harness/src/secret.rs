@@ -150,8 +150,10 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     if let Some(hosts) = hosts.filter(|it| url.starts_with("postgres") && it.contains(',')) {
         url = url.replacen(hosts, &hosts.replace(':', "%3A"), 1);
     }
+    let how = "in a password, write `#` as %23, `?` as %3F and `/` as %2F; in a name, `@` as %40";
+    let hint = if url.contains('@') { format!("; {how}") } else { String::new() };
     let mut url =
-        Url::parse(&url).map_err(|error| format!("{} is not a URL: {error}", hide(shown)))?;
+        Url::parse(&url).map_err(|error| format!("{} is not a URL: {error}{hint}", hide(shown)))?;
     // Errors of clients quote the URL with the escapes that the parser has added.
     let escaped = url.as_str();
     locked(&PASSWORDS).extend(passwords(escaped).into_iter().map(|at| escaped[at].to_owned()));
@@ -160,7 +162,6 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     }
     let is_in_path = url.path().contains('@') && DATABASES.iter().any(|it| shown.starts_with(it));
     if is_in_path || url.query_pairs().any(|(name, _)| name.contains('@')) {
-        let how = "in a password, write `?` as %3F and `/` as %2F; in a name, `@` as %40";
         return Err(format!("{}: {how}", hide(shown)));
     }
     if let Some(password) = variable.filter(|_| may_lack_password && url.password().is_none()) {

@@ -181,9 +181,18 @@ impl History {
         self.declared(TIES).filter(|ties| **ties != Value::Bool(false)).map(|_| self.overlapping())
     }
 
-    /// Returns such a history. It is empty for locks, whose holders are the processes.
+    /// Returns the time from the end of the `init` that gave the initial value to the first call.
+    fn time_after_init(&self) -> Option<i128> {
+        let inits = self.events().iter().take_while(|event| event.process() == Process::Nemesis);
+        let inits = inits.filter(|event| event.f().as_str() == "init");
+        let end = self.declared(INITIAL).and(inits.map(EventView::recorded_time).max())?;
+        self.ops().map(|op| op.invoke.recorded_time() - end).min()
+    }
+
+    /// Returns such a history. It is empty for locks, whose holders are the processes, and if an
+    /// operation touches the `init`.
     fn overlapping(&self) -> History {
-        if self.ops().any(|op| op.verb() == "acquire") {
+        if self.ops().any(|op| op.verb() == "acquire") || self.time_after_init() == Some(0) {
             return History::default();
         }
         let mut events = self.events().to_vec();
@@ -233,12 +242,7 @@ impl History {
     /// At equal times, an operation begins first, unless its client has just ended one. If it then
     /// follows the end of another client's operation, all operations that touch in time overlap.
     pub fn in_order_of_times(&self) -> Option<History> {
-        let inits = self.events().iter().take_while(|event| event.process() == Process::Nemesis);
-        let inits = inits.filter(|event| event.f().as_str() == "init");
-        let setup = self.declared(INITIAL).and_then(|_| inits.map(EventView::recorded_time).max());
-        let tie = i128::from(self.declared(TIES) == Some(&Value::Bool(true)));
-        let is_early = |end| self.ops().any(|op| op.invoke.recorded_time() - tie < end);
-        if self.hides_order() || setup.is_some_and(is_early) {
+        if self.hides_order() || self.time_after_init().is_some_and(|time| time < 0) {
             // Nothing shows where such an event belongs, and a late `init` is no initial value.
             return Some(History::default());
         }

@@ -81,14 +81,21 @@ impl<'a> OpView<'a> {
     }
 
     /// Returns whether a change returned [an error](Value::has_error) that its argument lacks.
-    pub fn returned_error(&self) -> bool {
+    pub(crate) fn returned_error(&self) -> bool {
         let Some(result) = self.output().filter(|it| it.has_error()) else { return false };
-        let fields = result.items_or_self().first().and_then(Value::as_map);
-        let is_new = |field: &&_| !self.input().as_map().unwrap_or_default().contains(field);
-        let new = fields.map(|all| Value::Map(all.iter().filter(is_new).cloned().collect()));
-        let repeats = result == self.input() || new.is_some_and(|it| !it.has_error());
+        let own = self.input().as_map().unwrap_or_default();
+        let repeats = result == self.input()
+            || result.items_or_self().first().and_then(Value::as_map).is_some_and(|all| {
+                let new = all.iter().filter(|field| !own.contains(field)).cloned().collect();
+                own.iter().all(|field| all.contains(field)) && !Value::Map(new).has_error()
+            });
         let is_change = !ASKS.contains(&self.verb()) && self.verb() != "echo";
         is_change && !repeats && success(self).is_none()
+    }
+
+    /// Returns the outcome, or `info` for a change that returned an error as its result.
+    pub fn counted_outcome(&self) -> EventType {
+        if self.returned_error() { EventType::Info } else { self.outcome }
     }
 
     /// Returns the result if it makes sense only beside the argument, like that of `contains 1`.
@@ -98,8 +105,8 @@ impl<'a> OpView<'a> {
         let has_receipt = ADDS.contains(&self.verb()) && self.input().as_map().is_none();
         let is_content = |it: &Value| it.as_map().is_some() && !has_receipt;
         let is_plain = |it: &Value| !it.is_null() && it.as_items().is_none() && !is_content(it);
-        let is_row = |it: &Value| matches!(it.as_list(), Some([only]) if is_plain(only));
-        let fits = |it: &Value| is_plain(it) || is_row(it) && self.verb() == "write";
+        let in_row = |it: &Value| it.is_success() || is_plain(it) && self.verb() == "write";
+        let fits = |it: &Value| is_plain(it) || matches!(it.as_list(), Some([it]) if in_row(it));
         self.output().filter(|result| has_argument && fits(result) && *result != self.input())
     }
 

@@ -59,13 +59,18 @@ pub(super) fn with_results(
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|it| *it != op.input() && success(op).is_none());
         let items = result.and_then(Value::as_list).unwrap_or_default();
+        let is_status = |is: fn(&Value) -> bool| matches!(items, [it] if is(it) && !adds_status);
         let text = result.filter(|it| !it.is_ok()).and_then(Value::as_str);
         match (op.verb(), text.and_then(&*strip)) {
             // The status of a write, such as an ETag, may end with a piece, but rarely has two.
             ("write", Some(rest)) => strip(rest).is_some() || text.is_some_and(begins_with_piece),
             ("append", Some(_)) => true,
-            _ if matches!(items, [only] if only.is_success() && !adds_status) => false,
-            (verb, _) => !items.is_empty() && matches!(verb, "add" | "append" | "write"),
+            ("append" | "write", _) if is_status(Value::is_success) => false,
+            // In a set, `[true]` may say that something changed.
+            ("add" | "append" | "write" | "insert" | "remove" | "delete", _) => {
+                !items.is_empty() && !is_status(Value::is_ok)
+            }
+            _ => false,
         }
     };
     let blamed = report.anomaly.as_ref().map(|it| context.history.ops_at(&it.ops));

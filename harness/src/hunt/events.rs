@@ -96,12 +96,10 @@ fn names(nodes: &[NodeId]) -> String {
 fn headline(plan: &Plan, trial: &Trial) -> String {
     let bugs: Vec<&str> = plan.bugs.iter().map(|bug| bug.name()).collect();
     let with = if bugs.is_empty() { String::new() } else { format!(" with {}", bugs.join(", ")) };
-    let end = match trial.failure() {
-        Some(failure) => format!("Result: {}.", failure.anomaly_types.join(", ")),
-        None => "Result: no violation.".to_owned(),
-    };
+    let verdict = text::verdict(trial.verdict.valid).to_owned();
+    let result = trial.failure().map_or(verdict, |failure| failure.anomaly_types.join(", "));
     format!(
-        "{}{with}: {}, {}, {}, {}. {end}\n\n",
+        "{}{with}: {}, {}, {}, {}. Result: {result}.\n\n",
         plan.target,
         text::count_plain(usize::from(plan.nodes), "node"),
         text::count_plain(plan.concurrency, "client"),

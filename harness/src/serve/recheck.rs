@@ -8,6 +8,7 @@ use anyhow::{Context, Result};
 use axum::extract::Path as UrlPath;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
+use std::fs::{File, TryLockError};
 use std::path::Path;
 
 /// Checks a run, and then redirects to its row in the list.
@@ -15,6 +16,12 @@ pub(super) async fn check(state: State, UrlPath(path): UrlPath<String>) -> Respo
     let Some(folder) = state.root.run(&path) else {
         return problem(StatusCode::NOT_FOUND, "No such run in the results folder.");
     };
+    if File::open(&folder).is_ok_and(|it| matches!(it.try_lock(), Err(TryLockError::WouldBlock))) {
+        return problem(
+            StatusCode::CONFLICT,
+            "The run is in progress; check it when it has ended.",
+        );
+    }
     let row = Redirect::to(&format!("/#{}", crate::text::url(path.trim_end_matches('/'))));
     checked(&state, move || check_again(&folder).map(|()| row.into_response())).await
 }

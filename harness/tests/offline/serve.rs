@@ -170,6 +170,10 @@ fn requests_for_other_hosts_are_refused() {
         assert!(!verdict.is_file(), "{origin}");
     }
     let own = format!("origin: http://{}", bench.address);
+    let in_progress = std::fs::File::open(bench.results().join(&run)).unwrap();
+    in_progress.lock().unwrap();
+    assert_eq!(bench.ask(&check, &[&bench.host(), &own, "content-length: 0"]).status(), 409);
+    in_progress.unlock().unwrap();
     let answer = bench.ask(&check, &[&bench.host(), &own, "content-length: 0"]);
     assert_eq!(
         (answer.status(), answer.header("location")),
