@@ -161,7 +161,8 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
         return Err(format!("{} has no host", hide(shown)));
     }
     let is_in_path = url.path().contains('@') && DATABASES.iter().any(|it| shown.starts_with(it));
-    if is_in_path || url.query_pairs().any(|(name, _)| name.contains('@')) {
+    let is_in_fragment = url.fragment().is_some_and(|it| it.contains('@'));
+    if is_in_path || is_in_fragment || url.query_pairs().any(|(name, _)| name.contains('@')) {
         return Err(format!("{}: {how}", hide(shown)));
     }
     if let Some(password) = variable.filter(|_| may_lack_password && url.password().is_none()) {

@@ -17,9 +17,7 @@ use std::fmt::{self, Debug};
 use std::time::Duration;
 
 /// The ID of a cluster member; members are numbered from 1 and written `n1`, `n2`, ...
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NodeId(pub u16);
 
@@ -31,9 +29,7 @@ impl fmt::Display for NodeId {
 
 /// The reading of a node's own clock, in nanoseconds since the Unix epoch. It jumps and drifts
 /// when the clock is skewed; timers are not affected by jumps.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Time(pub u64);
 

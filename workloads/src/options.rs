@@ -1,6 +1,6 @@
 //! Parses the options of workloads, given as `K=V`.
 
-use quorate_targets::names::UnknownName;
+use quorate_targets::names::find_named;
 use std::collections::BTreeMap;
 
 /// The definition of an option.
@@ -41,13 +41,11 @@ impl From<BTreeMap<String, String>> for Options {
 impl Options {
     /// Returns an error if an option is not defined in `specs`.
     pub fn expect_only(&self, specs: &[OptionSpec]) -> Result<(), OptionError> {
-        match self.given.keys().find(|name| specs.iter().all(|spec| spec.name != **name)) {
-            Some(name) => {
-                let known = specs.iter().map(|spec| spec.name);
-                Err(OptionError(UnknownName::new("option", name, known).to_string()))
-            }
-            None => Ok(()),
+        for name in self.given.keys() {
+            let found = find_named("option", name, specs.iter(), |spec| spec.name);
+            found.map_err(|unknown| OptionError(unknown.to_string()))?;
         }
+        Ok(())
     }
 
     /// Returns the value of an option, or its default.

@@ -181,18 +181,19 @@ impl History {
         self.declared(TIES).filter(|ties| **ties != Value::Bool(false)).map(|_| self.overlapping())
     }
 
-    /// Returns the time from the end of the `init` that gave the initial value to the first call.
-    fn time_after_init(&self) -> Option<i128> {
+    /// Returns whether an operation may have begun before the end of the `init` that gave the
+    /// initial value.
+    pub fn has_late_init(&self) -> bool {
         let inits = self.events().iter().take_while(|event| event.process() == Process::Nemesis);
         let inits = inits.filter(|event| event.f().as_str() == "init");
-        let end = self.declared(INITIAL).and(inits.map(EventView::recorded_time).max())?;
-        self.ops().map(|op| op.invoke.recorded_time() - end).min()
+        let end = self.declared(INITIAL).and(inits.map(EventView::recorded_time).max());
+        let tie = i128::from(self.declared(TIES) == Some(&Value::Bool(true)));
+        end.is_some_and(|end| self.ops().any(|op| op.invoke.recorded_time() - tie < end))
     }
 
-    /// Returns such a history. It is empty for locks, whose holders are the processes, and if an
-    /// operation touches the `init`.
+    /// Returns such a history. It is empty for locks, whose holders are the processes.
     fn overlapping(&self) -> History {
-        if self.ops().any(|op| op.verb() == "acquire") || self.time_after_init() == Some(0) {
+        if self.ops().any(|op| op.verb() == "acquire") {
             return History::default();
         }
         let mut events = self.events().to_vec();
@@ -242,7 +243,7 @@ impl History {
     /// At equal times, an operation begins first, unless its client has just ended one. If it then
     /// follows the end of another client's operation, all operations that touch in time overlap.
     pub fn in_order_of_times(&self) -> Option<History> {
-        if self.hides_order() || self.time_after_init().is_some_and(|time| time < 0) {
+        if self.hides_order() || self.has_late_init() {
             // Nothing shows where such an event belongs, and a late `init` is no initial value.
             return Some(History::default());
         }

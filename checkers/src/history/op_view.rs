@@ -87,7 +87,8 @@ impl<'a> OpView<'a> {
         let repeats = result == self.input()
             || result.items_or_self().first().and_then(Value::as_map).is_some_and(|all| {
                 let new = all.iter().filter(|field| !own.contains(field)).cloned().collect();
-                own.iter().all(|field| all.contains(field)) && !Value::Map(new).has_error()
+                own.iter().all(|field| all.iter().any(|it| it.0 == field.0))
+                    && !Value::Map(new).has_error()
             });
         let is_change = !ASKS.contains(&self.verb()) && self.verb() != "echo";
         is_change && !repeats && success(self).is_none()
@@ -105,7 +106,10 @@ impl<'a> OpView<'a> {
         let has_receipt = ADDS.contains(&self.verb()) && self.input().as_map().is_none();
         let is_content = |it: &Value| it.as_map().is_some() && !has_receipt;
         let is_plain = |it: &Value| !it.is_null() && it.as_items().is_none() && !is_content(it);
-        let in_row = |it: &Value| it.is_success() || is_plain(it) && self.verb() == "write";
+        let in_row = |it: &Value| {
+            it.is_success()
+                || is_plain(it) && (self.verb() == "write" || has_receipt && it != self.input())
+        };
         let fits = |it: &Value| is_plain(it) || matches!(it.as_list(), Some([it]) if in_row(it));
         self.output().filter(|result| has_argument && fits(result) && *result != self.input())
     }

@@ -1,7 +1,7 @@
 //! Results that may mean something else: statuses of adds that were refused although they were
 //! recorded as `ok`, default values that mean a missing key, and deletes that found nothing.
 
-use super::{ADDS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
+use super::{ADDS, ASKS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
 use crate::linearizable::{Returns, last_pieces, refusal, returns, strip_any, success};
 use crate::transactions::steps;
 use crate::value::Value;
@@ -20,6 +20,9 @@ fn reopen(events: &mut [Event], op: &OpView<'_>, unused: Process) {
     (invoke.process, invoke.extra) = (unused, Some(fields.collect()));
     let end = &mut events[end.0 as usize];
     (end.process, end.kind) = (unused, EventType::Info);
+    if ASKS.contains(&op.verb()) {
+        end.value = op.input().clone();
+    }
 }
 
 /// Returns the positions and keys of the steps with this name and `null`, except those that follow
@@ -37,7 +40,7 @@ fn nulls<'a>(op: &OpView<'a>, name: &'a str) -> impl Iterator<Item = (usize, &'a
 impl History {
     /// Returns a history in which the updates that returned `null` have an unknown outcome, and one
     /// of them. That needs others with a status or a sum, as after a `SET NX` of Redis. Changes
-    /// that returned an error are always among them.
+    /// that returned an error are always among them, as are reads if no value looks like one.
     pub fn with_refusals_open(&self) -> Option<(History, OpView<'_>)> {
         let adds = |op: &OpView<'_>| ADDS.contains(&op.verb());
         // A delete has no argument, and nothing to refuse.
@@ -49,7 +52,11 @@ impl History {
                 || adds(op) && success(op) == Some(true)
         };
         let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
+        let stored = || self.ops().map(|op| op.written()).chain(self.initial_items());
+        let is_alike = |it: &Value| it.has_error() || *it == false.into();
+        let stores_errors = LazyCell::new(|| stored().flat_map(Value::items_or_self).any(is_alike));
         let is_open = |op: &OpView<'_>| match op.output() {
+            Some(result) if ASKS.contains(&op.verb()) => result.has_error() && !*stores_errors,
             Some(Value::Null) if adds(op) || sets(op) => {
                 names.contains(op.f()) || op.verb() == "cas" && !names.is_empty()
             }

@@ -38,16 +38,17 @@ const EVIDENCE_STEPS: u64 = 100_000;
 /// Checks one list.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let report = by_reads(context)?;
-    with_results(context, report)
+    with_results(context, report, Value::is_success)
 }
 
 /// Rejects a valid report if a change returned contents, which may show a lost update: a list, or a
 /// text that ends with a piece that was added. The text of a write must have a second piece before
-/// that, or begin with one.
+/// that, or begin with one. A row whose only item `is_status` is no such list.
 /// Rejects a violation after a write that returned false, which may only mean that its key existed.
 pub(super) fn with_results(
     context: &KeyContext<'_, '_>,
     report: KeyReport,
+    is_status: fn(&Value) -> bool,
 ) -> Result<KeyReport, Unknown> {
     let added = context.group.ops().map(|op| op.input());
     let last = added.map(|added| added.as_list().and_then(<[Value]>::last).unwrap_or(added));
@@ -59,17 +60,13 @@ pub(super) fn with_results(
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|it| *it != op.input() && success(op).is_none());
         let items = result.and_then(Value::as_list).unwrap_or_default();
-        let is_status = |is: fn(&Value) -> bool| matches!(items, [it] if is(it) && !adds_status);
         let text = result.filter(|it| !it.is_ok()).and_then(Value::as_str);
         match (op.verb(), text.and_then(&*strip)) {
             // The status of a write, such as an ETag, may end with a piece, but rarely has two.
             ("write", Some(rest)) => strip(rest).is_some() || text.is_some_and(begins_with_piece),
             ("append", Some(_)) => true,
-            ("append" | "write", _) if is_status(Value::is_success) => false,
-            // In a set, `[true]` may say that something changed.
-            ("add" | "append" | "write" | "insert" | "remove" | "delete", _) => {
-                !items.is_empty() && !is_status(Value::is_ok)
-            }
+            _ if matches!(items, [only] if is_status(only) && !adds_status) => false,
+            ("add" | "append" | "write" | "insert" | "remove" | "delete", _) => !items.is_empty(),
             _ => false,
         }
     };

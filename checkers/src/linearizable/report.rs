@@ -1,5 +1,6 @@
 //! Checks a recorded history: splits it by key, decides each key, and merges the results.
 
+use super::append::with_results;
 use super::describe::{CHECKER, of_key, on_key};
 use super::key::{Algorithm, KeyContext, KeyReport, SharedFacts, undecided};
 use super::kind::ModelKind;
@@ -150,10 +151,12 @@ pub(super) fn check_key(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> Ke
         ModelKind::AppendList => append::check(context),
         ModelKind::AppendString => strings::check(context),
         ModelKind::MultiRegister => transactional::check(context),
-        ModelKind::Set => set::check(context).and_then(|it| append::with_results(context, it)),
-        ModelKind::GrowOnlySet => {
-            grow_only_set::check(context).and_then(|it| append::with_results(context, it))
+        // Here, `[true]` may say that something changed.
+        ModelKind::Set => {
+            set::check(context).and_then(|it| with_results(context, it, Value::is_ok))
         }
+        ModelKind::GrowOnlySet => grow_only_set::check(context)
+            .and_then(|it| with_results(context, it, Value::is_success)),
         ModelKind::Queue
         | ModelKind::Stack
         | ModelKind::PriorityQueue

@@ -177,5 +177,5 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         })
     };
     let report = check_as(context, &AppendString, read, |text| json!(text))?;
-    with_results(context, report)
+    with_results(context, report, Value::is_success)
 }

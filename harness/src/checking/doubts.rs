@@ -28,7 +28,8 @@ use std::slice;
 
 const TIES: &str = "Several clients have events with the same time, and the verdict may depend on \
                     the order of these events. Record times with a finer clock";
-
+const LATE_INIT: &str = "The times allow that an operation began before the `init` ended. Let all \
+                         clients wait for it, or record times with a finer clock";
 const TIMES: &str = "The order of the lines contradicts their times, and the history may be right \
                      in the order of the times. Give each line a time and sort them, or remove \
                      the times if they are wrong";
@@ -388,7 +389,8 @@ pub(super) fn reorder(history: &History) -> Option<(History, String)> {
     let Some(timed) = history.in_order_of_times() else {
         return Some((history.with_ties_overlapping()?, TIES.to_owned()));
     };
-    let why = if history.hides_order() { super::NO_TIME } else { TIMES };
+    let why = if history.has_late_init() { LATE_INIT } else { TIMES };
+    let why = if history.hides_order() { super::NO_TIME } else { why };
     Some((timed.with_ties_overlapping().unwrap_or(timed), why.to_owned()))
 }
 

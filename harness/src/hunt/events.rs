@@ -57,6 +57,9 @@ pub fn of_plan(plan: &Plan) -> Result<String> {
     if lines.len() < all {
         let _ = writeln!(out, "({} of {all} lines are omitted)\n", all - lines.len());
     }
+    if trial.trace.dropped > 0 {
+        out += "(the run is long, so its first part shows only clients and faults)\n\n";
+    }
     for Line { time, text, message } in lines {
         let route = message.map_or_else(String::new, |Route { from, to }| {
             format!("  {} -> {}  ", names(&from), names(&to))

@@ -165,7 +165,7 @@ impl Encoder {
             let error = extra.map_or(0, |text| self.text(&text));
             return (flag::OPEN | extra_flag, 0, 0, 0, error);
         };
-        let mut flags = extra_flag | ops::outcome(op) as u64;
+        let mut flags = extra_flag | ops::outcome(op.outcome) as u64;
         let span = event.time().0 - op.invoke.time().0;
         let gap = u64::from(event.index.0 - op.invoke.index.0);
         let error = match (event.error(), extra) {

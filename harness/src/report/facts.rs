@@ -89,8 +89,8 @@ fn operations(sources: &Sources<'_>) -> Markup {
     let mut by_f: BTreeMap<&str, ([usize; 3], Histogram)> = BTreeMap::new();
     for op in sources.history.ops() {
         let (counts, spans) = by_f.entry(op.f().as_str()).or_default();
-        counts[ops::outcome(&op)] += 1;
-        let is_measured = op.outcome == EventType::Ok && sources.history.has_times();
+        counts[ops::outcome(op.counted_outcome())] += 1;
+        let is_measured = op.counted_outcome() == EventType::Ok && sources.history.has_times();
         if let Some(span) = ops::latency(&op).filter(|_| is_measured) {
             spans.add(span);
         }

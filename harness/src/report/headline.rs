@@ -44,7 +44,9 @@ pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
 /// Shows the number of operations by outcome, the duration, and the number of faults by kind.
 fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
     let operations = sources.history.operations();
-    let of = |outcome: EventType| sources.history.ops().filter(|op| op.outcome == outcome).count();
+    let of = |outcome: EventType| {
+        sources.history.ops().filter(|op| op.counted_outcome() == outcome).count()
+    };
     let faults = windows::by_kind(windows, sources.plan);
     let share = |n: usize| format!("{:.1} %", 100.0 * n as f64 / operations.len().max(1) as f64);
     // A run begins at 0, but other histories may begin at any time.

@@ -67,7 +67,7 @@ pub(super) fn raw(history: &History, windows: &[Window], end: u64) -> Markup {
         let Some(frame) = panels.get(op.f().as_str()).map(|at| &frames[*at]) else { continue };
         let x = frame.x(ops::start(&op)) / CELL.0;
         let y = scale.y(frame, done - ops::start(&op)) / CELL.1;
-        cells[y as usize * COLUMNS + x as usize][ops::outcome(&op)] += 1;
+        cells[y as usize * COLUMNS + x as usize][ops::outcome(op.counted_outcome())] += 1;
     }
     axis::plot(
         &frames[last],

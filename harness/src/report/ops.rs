@@ -25,8 +25,8 @@ pub(super) struct StepRole<'a> {
 }
 
 /// Returns the position of an operation's outcome in [`OUTCOMES`].
-pub(super) fn outcome(op: &OpView<'_>) -> usize {
-    match op.outcome {
+pub(super) fn outcome(outcome: EventType) -> usize {
+    match outcome {
         EventType::Ok => 0,
         EventType::Fail => 1,
         EventType::Info | EventType::Invoke => 2,

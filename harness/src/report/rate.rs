@@ -37,7 +37,7 @@ pub(super) fn count(history: &History, end: u64) -> Vec<[u32; 3]> {
         // An operation without an end counts at its beginning.
         let at = ops::end(&op).unwrap_or(ops::start(&op));
         let slice = u128::from(at) * SLICES as u128 / (u128::from(end) + 1);
-        slices[slice as usize][ops::outcome(&op)] += 1;
+        slices[slice as usize][ops::outcome(op.counted_outcome())] += 1;
     }
     slices
 }

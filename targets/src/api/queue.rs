@@ -37,9 +37,7 @@ pub enum Request {
 }
 
 /// Identifies a delivery. If a message is delivered again, the tag is different.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct DeliveryTag {
     /// The term of the leader that delivered the message.
     pub term: u64,

@@ -116,10 +116,8 @@ impl Counter {
 
     /// Returns the value, clamped to the range of the type.
     pub fn value(&self) -> i64 {
-        let sum = |part: fn(&(u64, u64)) -> u64| -> i128 {
-            self.shards.values().map(|shard| i128::from(part(shard))).sum()
-        };
-        let value = sum(|shard| shard.0) - sum(|shard| shard.1);
+        let net = |&(up, down): &(u64, u64)| i128::from(up) - i128::from(down);
+        let value: i128 = self.shards.values().map(net).sum();
         i64::try_from(value).unwrap_or(if value < 0 { i64::MIN } else { i64::MAX })
     }
 }

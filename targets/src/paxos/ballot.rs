@@ -7,9 +7,7 @@ use std::fmt;
 /// An attempt to become the leader. Each node has its own ballots and never reuses one, so a
 /// ballot has at most one leader (Lamport 2001, section 2.5: "different proposers choose their
 /// numbers from disjoint sets"). A higher round wins, whichever node starts it.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ballot {
     /// The round; 0 comes before all ballots.
     pub round: u64,

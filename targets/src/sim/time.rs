@@ -10,9 +10,7 @@ use std::ops::{Add, Sub};
 use std::time::Duration;
 
 /// A point in virtual time, in nanoseconds since the start of the simulation, or a duration.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Nanos(pub u64);
 
@@ -182,9 +180,7 @@ fn ln(x: f64) -> f64 {
 }
 
 /// A probability in parts per million; an integer, so that comparisons are exact.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Ppm(pub u32);
 

@@ -111,7 +111,8 @@ pub struct Trace {
     detail: Detail,
     limit: usize,
     entries: VecDeque<Entry>,
-    dropped: u64,
+    /// The number of early entries that are not kept.
+    pub dropped: u64,
     digest: u64,
 }
 

@@ -77,8 +77,8 @@ fn path() -> OsString {
     folders.extend(["/usr/sbin", "/sbin"].map(PathBuf::from));
     let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let mut versions: Vec<PathBuf> = versions.map(|version| version.path().join("bin")).collect();
-    // Newest version first.
-    versions.sort();
+    // Newest version first. Those before 10 have a dot, as in 9.6.
+    versions.sort_by_key(|it| (!it.to_string_lossy().contains('.'), it.clone()));
     folders.extend(versions.into_iter().rev());
     std::env::join_paths(folders).unwrap_or(here)
 }
