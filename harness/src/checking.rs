@@ -40,7 +40,7 @@ pub use spelling::as_recorded;
 
 use quorate_checkers::ambiguity;
 use quorate_checkers::checker::{self, Case, Checker, Claims};
-use quorate_checkers::history::{EventType, History, OpView};
+use quorate_checkers::history::{ASKS, EventType, History, OpView};
 use quorate_checkers::linearizable;
 use quorate_checkers::transactions::{self, is_transactional};
 use quorate_checkers::value::Value;
@@ -235,10 +235,11 @@ fn likely_beginnings(
 ) -> Option<(History, Vec<(History, String)>)> {
     // Afterwards, a refused write of a default value would look like a delete.
     let open = history.with_refusals_open();
-    if let Some((assumed, default)) =
-        open.as_ref().map_or(history, |it| &it.0).with_default_as_null()
-    {
-        let note = format!("assumed that {default} means a missing key, and called it null");
+    let default = open.as_ref().map_or(history, |it| &it.0).with_default_as_null();
+    let note = |it| format!("assumed that {it} means a missing key, and called it null");
+    let unread = open.filter(|(_, op)| ASKS.contains(&op.verb()));
+    let unread = unread.map(|(it, _)| (it, "counted the errors in results as timeouts".to_owned()));
+    if let Some((assumed, note)) = default.map(|(it, default)| (it, note(default))).or(unread) {
         let earlier = assumed.with_earlier_writes().map_or_else(|| assumed.clone(), |it| it.0);
         return Some((earlier, vec![(assumed, note)]));
     }

@@ -56,7 +56,11 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
         }
     }
     // The list before or after an append may show a violation.
-    let is_list = |op: &OpView<'_>| matches!(op.output().and_then(Value::as_list), Some([_, ..]));
+    let adds_status = appends.keys().any(|(_, element)| element.is_success());
+    let is_list = |op: &OpView<'_>| match op.output().and_then(Value::as_list) {
+        Some([only]) => adds_status || !only.is_success(),
+        other => other.is_some_and(|it| !it.is_empty()),
+    };
     let mut appends = history.ops().filter(|op| op.verb() == "append" && is_list(op));
     match appends.find(|op| op.output() != Some(op.input()) && success(op).is_none()) {
         Some(op) => Err(format!(

@@ -37,6 +37,10 @@ fn nulls<'a>(op: &OpView<'a>, name: &'a str) -> impl Iterator<Item = (usize, &'a
     })
 }
 
+fn begins_with_false(value: &Value) -> bool {
+    *value == false.into() || value.as_list().and_then(<[_]>::first).is_some_and(begins_with_false)
+}
+
 impl History {
     /// Returns a history in which the updates that returned `null` have an unknown outcome, and one
     /// of them. That needs others with a status or a sum, as after a `SET NX` of Redis. Changes
@@ -47,16 +51,21 @@ impl History {
         let sets = |op: &OpView<'_>| matches!(op.verb(), "write" | "cas") && !op.input().is_null();
         let updates = || self.ops().filter(|op| adds(op) || sets(op));
         let has_status = |op: &OpView<'_>| {
-            let is_status = |it: &Value| it.is_success() || adds(op) && it.is_number();
+            let is_status = |it: &Value| {
+                matches!(it.items_or_self(), [it] if it.is_success()) || adds(op) && it.is_number()
+            };
             op.output().is_some_and(|it| it != op.input() && is_status(it))
                 || adds(op) && success(op) == Some(true)
         };
         let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
-        let stored = || self.ops().map(|op| op.written()).chain(self.initial_items());
-        let is_alike = |it: &Value| it.has_error() || *it == false.into();
-        let stores_errors = LazyCell::new(|| stored().flat_map(Value::items_or_self).any(is_alike));
+        let stored = self.ops().filter(|op| !ASKS.contains(&op.verb())).map(|op| op.written());
+        let stored = stored.chain(self.initial_items()).flat_map(Value::items_or_self);
+        let alike = stored.filter(|it| it.has_error() || begins_with_false(it));
+        let forms = LazyCell::new(|| alike.map(begins_with_false).collect::<BTreeSet<_>>());
         let is_open = |op: &OpView<'_>| match op.output() {
-            Some(result) if ASKS.contains(&op.verb()) => result.has_error() && !*stores_errors,
+            Some(result) if ASKS.contains(&op.verb()) => {
+                result.has_error() && !forms.contains(&begins_with_false(result))
+            }
             Some(Value::Null) if adds(op) || sets(op) => {
                 names.contains(op.f()) || op.verb() == "cas" && !names.is_empty()
             }

@@ -16,7 +16,8 @@ pub fn check(history: &History) -> CheckerReport {
         let is_body = id.get("type").and_then(Value::as_str) == Some("generate_ok");
         let id = if is_body { id.get("id").unwrap_or(&Value::Null) } else { id };
         let earlier = *first.entry((op.key(), id)).or_insert(op);
-        if matches!(id, Value::Null | Value::Bool(_)) || id.as_str() == Some("") || id.has_error() {
+        let is_empty = id.as_str() == Some("") || id.is_empty_collection();
+        if matches!(id, Value::Null | Value::Bool(_)) || is_empty || id.has_error() {
             findings.undecided(|| format!("the generate at event {} has no id", op.invoke.index));
         } else if earlier.position != op.position {
             findings.add("duplicate-id", [earlier, op], || {

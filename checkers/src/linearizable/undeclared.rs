@@ -7,7 +7,7 @@
 use super::guess::{fits_semaphore, is_filled};
 use super::objects::{lock_input, token};
 use super::{ModelKind, Options, check, success};
-use crate::history::{Event, History, INITIAL, KeyGroup, OpView};
+use crate::history::{ADDS, Event, History, INITIAL, KeyGroup, OpView};
 use crate::model::MutexInput;
 use crate::value::Value;
 use crate::verdict::Valid;
@@ -82,8 +82,7 @@ pub fn undeclared(
             .or((!is_checked).then_some(STATUS))
             .or_else(may_lock);
     }
-    let is_take =
-        |op: &OpView<'_>| !matches!(op.verb(), "insert" | "push") && op.output().is_some();
+    let is_take = |op: &OpView<'_>| !ADDS.contains(&op.verb()) && op.output().is_some();
     history.ops().filter(is_take).nth(TAKES_MIN - 1)?;
     let is_least = || mirrored(history).is_some_and(|it| fits(&it, ModelKind::PriorityQueue));
     if kinds.contains(&ModelKind::Stack) {

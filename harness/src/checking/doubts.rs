@@ -448,6 +448,7 @@ fn earlier_writes(history: &History, claims: &Claims) -> Option<(History, String
         _ if has_rows => {
             "Then list its rows in an operation `init`, or check the whole history".to_owned()
         }
+        _ if value.has_error() => "Then give --initial. Record a refusal as `fail`".to_owned(),
         Value::List(_) if is_transactional(history) && has_appends(history) => {
             "Then name them in --initial if all lists had the same, begin with a transaction that \
              appends them, or check the whole history"

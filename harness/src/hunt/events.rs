@@ -57,7 +57,8 @@ pub fn of_plan(plan: &Plan) -> Result<String> {
     if lines.len() < all {
         let _ = writeln!(out, "({} of {all} lines are omitted)\n", all - lines.len());
     }
-    if trial.trace.dropped > 0 {
+    let kept = trial.trace.entries().next().filter(|_| trial.trace.dropped > 0);
+    if kept.zip(lines.first()).is_some_and(|(entry, line)| line.time < entry.time.0) {
         out += "(the run is long, so its first part shows only clients and faults)\n\n";
     }
     for Line { time, text, message } in lines {

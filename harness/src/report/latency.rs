@@ -119,7 +119,7 @@ fn marks(cells: &[[u32; 3]]) -> Markup {
 pub(super) fn quantiles(history: &History, windows: &[Window], end: u64) -> Markup {
     let frame = Frame { top: 8.0, height: 150.0, begin: 0, end };
     let mut slices = vec![Histogram::default(); SLICES];
-    for op in history.ops().filter(|op| op.outcome == EventType::Ok) {
+    for op in history.ops().filter(|op| op.counted_outcome() == EventType::Ok) {
         if let Some(done) = ops::end(&op) {
             let slice = u128::from(done) * SLICES as u128 / (u128::from(end) + 1);
             slices[slice as usize].add(done - ops::start(&op));
