@@ -114,6 +114,17 @@ impl<'a> OpView<'a> {
         self.output().filter(|result| has_argument && fits(result) && *result != self.input())
     }
 
+    /// Returns whether a change returned a receipt or the contents, which say less than its
+    /// argument.
+    pub(crate) fn has_long_receipt(&self) -> bool {
+        let is_status = |it: &Value| it.is_empty_collection() || it.as_map().is_some();
+        let fits = |it| ADDS.contains(&self.verb()) || self.verb() == "write" && is_status(it);
+        self.output().is_some_and(fits)
+            && !self.input().is_null()
+            && self.short_result().is_none()
+            && success(self).is_none()
+    }
+
     /// Returns the value that describes the operation best: its result, the steps that only its
     /// completion lists, or else its argument.
     pub fn shown(&self) -> &'a Value {
@@ -124,7 +135,8 @@ impl<'a> OpView<'a> {
         let steps =
             steps.filter(|it| asked == Some(0) || self.verb() == "txn" && asked == length(it));
         let is_read = ASKS.contains(&self.verb()) && self.input().as_list().is_none();
-        self.output().filter(|it| is_read || !it.is_null()).or(steps).unwrap_or(self.input())
+        let says_more = |it: &&Value| is_read || !it.is_null() && !self.has_long_receipt();
+        self.output().filter(says_more).or(steps).unwrap_or(self.input())
     }
 
     /// Returns the [label](EventView::error_label) of the error, if it is text.

@@ -58,8 +58,12 @@ impl History {
                 || adds(op) && success(op) == Some(true)
         };
         let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
-        let stored = self.ops().filter(|op| !ASKS.contains(&op.verb())).map(|op| op.written());
-        let stored = stored.chain(self.initial_items()).flat_map(Value::items_or_self);
+        // No read returns a written `false` as the first item of a list, unless it was that.
+        let stored = self.ops().filter(|op| !ASKS.contains(&op.verb())).flat_map(|op| {
+            let parts = op.written().items_or_self().iter().chain([op.written()]);
+            parts.filter(move |it| !sets(&op) || **it != false.into())
+        });
+        let stored = stored.chain(self.initial_items().flat_map(Value::items_or_self));
         let alike = stored.filter(|it| it.has_error() || begins_with_false(it));
         let forms = LazyCell::new(|| alike.map(begins_with_false).collect::<BTreeSet<_>>());
         let is_open = |op: &OpView<'_>| match op.output() {

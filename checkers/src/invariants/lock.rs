@@ -287,7 +287,8 @@ fn sections<'a>(
             }
             "write" => {
                 if let Some(section) = hold.and_then(|hold| open.get_mut(&hold)) {
-                    section.write(OpView { outcome: outcome(&op), ..op });
+                    let outcome = if op.returned_error() { EventType::Fail } else { outcome(&op) };
+                    section.write(OpView { outcome, ..op });
                 }
             }
             "release" => {

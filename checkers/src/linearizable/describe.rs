@@ -64,10 +64,7 @@ pub(crate) fn describe(op: &OpView<'_>) -> String {
         None => ", never completed".to_owned(),
     };
     let argument = op.short_result().map_or_else(String::new, |_| format!("{} → ", op.input()));
-    // An add may return all items, or none.
-    let adds = ADDS.contains(&op.verb()) && !op.input().is_null() && argument.is_empty();
-    let is_whole = adds && op.output().and_then(Value::as_items).is_some();
-    let value = if is_whole { op.input() } else { main_value(op) };
+    let value = if op.has_long_receipt() { op.input() } else { main_value(op) };
     format!("{} {argument}{value} (client {}{when})", op.f(), op.process())
 }
 

@@ -158,7 +158,9 @@ pub(super) fn doubt(
         remains = without_positions(&reading, &certain);
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in &mut verdict.anomalies {
-            let has_refusal = reading.events().len() == history.events().len()
+            // A second effect is wrong whichever attempts succeeded.
+            let has_refusal = anomaly.kind != "duplicate-effect"
+                && reading.events().len() == history.events().len()
                 && history.ops_at(&anomaly.ops).iter().any(|op| has_other_outcome(&reading, op));
             anomaly.evidence.doubted |= has_refusal || !remaining.has(history, anomaly);
         }

@@ -95,6 +95,7 @@ impl Column {
                 doubts::is_intact_run(history)
                     || history.with_earlier_writes().is_none()
                         && history.default_values().is_empty()
+                        && history.with_refusals_open().is_none()
             }
             valid => valid == Valid::True,
         });

@@ -197,7 +197,8 @@ impl Open {
     pub(super) async fn scan(&mut self, prefix: &str) -> Result<Vec<Value>, SqlError> {
         let table = self.sql.table_of(prefix);
         let scan = format!("SELECT v FROM {table} WHERE k >= ? AND k < ? ORDER BY k");
-        let end = format!("{prefix}{}", char::MAX);
+        // Keys are ASCII, and the encoding of the database may lack later characters.
+        let end = format!("{prefix}\x7f");
         let found = self.connection.find(&scan, &[prefix, &end]).await?;
         Ok(found.concat().iter().map(parse).collect())
     }
