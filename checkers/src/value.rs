@@ -13,6 +13,7 @@ mod json;
 mod list;
 mod number;
 
+pub(crate) use compare::first_duplicate;
 pub(crate) use json::{is_json, write_json, write_list, write_string};
 pub use list::List;
 pub(crate) use list::{Packer, cache_slot, is_identical, slot, spread};

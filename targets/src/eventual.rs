@@ -137,10 +137,20 @@ impl Node for Eventual {
         self.reached_states.clear();
         self.acknowledged.clear();
         match input {
-            Input::Start => self.start(cx),
+            Input::Start => {
+                self.persist(Record::Boot(self.boots), cx);
+                for timer in [Timer::Gossip, Timer::Handoff, Timer::AntiEntropy, Timer::Sweep] {
+                    self.rearm(timer, cx);
+                }
+            }
             Input::Message { from, message } => self.receive(from, message, cx),
             Input::Request { id, request } => self.on_request(id, request, cx),
-            Input::Timer(timer) => self.on_timer(timer, cx),
+            Input::Timer(Timer::SlowReplicas(number)) => self.on_slow_replicas(number, cx),
+            Input::Timer(Timer::Deadline(number)) => self.on_deadline(number, cx),
+            Input::Timer(Timer::Gossip) => self.on_gossip_due(cx),
+            Input::Timer(Timer::Handoff) => self.on_handoff_due(cx),
+            Input::Timer(Timer::AntiEntropy) => self.on_anti_entropy_due(cx),
+            Input::Timer(Timer::Sweep) => self.on_sweep(cx),
         }
         while let Some(message) = self.own.pop_front() {
             self.receive(self.config.id, message, cx);
@@ -156,13 +166,6 @@ impl Node for Eventual {
 }
 
 impl Eventual {
-    fn start(&mut self, cx: &mut Context<'_, Eventual>) {
-        self.persist(Record::Boot(self.boots), cx);
-        for timer in [Timer::Gossip, Timer::Handoff, Timer::AntiEntropy, Timer::Sweep] {
-            self.rearm(timer, cx);
-        }
-    }
-
     fn rearm(&self, timer: Timer, cx: &mut Context<'_, Eventual>) {
         let after = match timer {
             Timer::Gossip => self.options.gossip,
@@ -173,17 +176,6 @@ impl Eventual {
             Timer::Deadline(_) => self.options.timeout,
         };
         cx.set_timer(timer, after);
-    }
-
-    fn on_timer(&mut self, timer: Timer, cx: &mut Context<'_, Eventual>) {
-        match timer {
-            Timer::SlowReplicas(number) => self.on_slow_replicas(number, cx),
-            Timer::Deadline(number) => self.on_deadline(number, cx),
-            Timer::Gossip => self.on_gossip_due(cx),
-            Timer::Handoff => self.on_handoff_due(cx),
-            Timer::AntiEntropy => self.on_anti_entropy_due(cx),
-            Timer::Sweep => self.on_sweep(cx),
-        }
     }
 
     fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Eventual>) {
@@ -201,7 +193,11 @@ impl Eventual {
             Message::Cells { cells, wanted } => self.on_cells(from, cells, wanted, cx),
             Message::Collect { key, hash } => self.on_collect(from, key, hash, cx),
             Message::Same { key, hash } => self.on_same(from, &key, hash, cx),
-            Message::Purge { key, hash, before } => self.on_purge(key, hash, before, cx),
+            Message::Purge { key, hash, before } => {
+                if self.store.digest(&key) == hash {
+                    self.purge(key, before, cx);
+                }
+            }
         }
     }
 

@@ -337,7 +337,9 @@ impl Stream {
             }
             Message::Diverged { partition, epoch, fetch, end, last } => {
                 if self.accepts_answer(partition, epoch, fetch) {
-                    self.on_diverged(partition, (end, last), cx);
+                    let end = self.part(partition).log.end_of(last).min(end);
+                    self.truncate(partition, end, cx);
+                    self.fetch(partition, cx);
                 }
             }
         }

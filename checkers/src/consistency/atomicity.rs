@@ -19,6 +19,7 @@
 mod bounds;
 
 use super::operations::Operations;
+use crate::grouped::Grouped;
 use crate::history::{History, KeyGroup, OpIndex};
 use crate::linearizable::{self, Call, Options, Outcome, linearizable_by_zones};
 use crate::model::{Effect, Model};
@@ -57,7 +58,7 @@ pub fn atomicity(history: &History, options: &Options<'_>) -> Atomicity {
     let measure = |(at, group): (usize, KeyGroup<'_>)| {
         let versions = match &prepared {
             Some(_) if linearizable_by_zones(&group) == Some(true) => SmallestK::Exactly(1),
-            Some((table, rows)) => of_key(table, &rows[at], options),
+            Some((table, rows)) => of_key(table, rows.of(at as u32), options),
             None => SmallestK::Undecided,
         };
         (group.key.cloned(), versions)
@@ -127,14 +128,10 @@ struct Access {
 /// The end of an operation that may take effect at any later time.
 const NEVER: u32 = u32::MAX;
 
-fn rows_by_key(table: &Table) -> Vec<Vec<TxnId>> {
-    let mut rows = vec![Vec::new(); table.keys()];
-    for id in table.ids().filter(|id| table.txn(*id).outcome != Ended::Fail) {
-        if let Some(op) = table.ops(id).first() {
-            rows[op.key.0 as usize].push(id);
-        }
-    }
-    rows
+fn rows_by_key(table: &Table) -> Grouped<TxnId> {
+    let ids = || table.ids().filter(|id| table.txn(*id).outcome != Ended::Fail);
+    let with_key = |id: TxnId| Some((table.ops(id).first()?.key.0, id));
+    Grouped::new(table.keys(), || ids().filter_map(with_key))
 }
 
 fn of_key(table: &Table, rows: &[TxnId], options: &Options<'_>) -> SmallestK {

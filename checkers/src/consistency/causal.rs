@@ -49,7 +49,7 @@ fn pairs(
     in_time(options).map(|()| edges.into_inner().edges())
 }
 
-fn in_time(options: &Options<'_>) -> Result<(), String> {
+pub(super) fn in_time(options: &Options<'_>) -> Result<(), String> {
     if options.is_stopped() { Err(Unknown::Stopped.to_string()) } else { Ok(()) }
 }
 

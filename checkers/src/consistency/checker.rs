@@ -93,7 +93,11 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
                 let result = implied(model, &results).or_else(|| match &registers {
                     _ if model == Model::Linearizable => Some(self.linearizable(&self.options)),
                     _ if (self.object, model) == (ModelKind::AppendList, Model::Causal) => {
-                        Some(self.causal_lists())
+                        Some(match lists::causal(self.history, &self.options) {
+                            Err(why) => undecided(model, &why),
+                            Ok(None) => holds(model),
+                            Ok(Some(anomaly)) => violated(model, 1, anomaly),
+                        })
                     }
                     Err(why) => Some(undecided(model, why)),
                     Ok(registers) if searches => Some(self.search(registers, model)),
@@ -144,14 +148,6 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         let (valid, why, violations) = (report.valid, report.why, report.anomalies.len() as u64);
         let anomaly = report.anomalies.into_iter().next();
         ModelResult { valid, why, violations, anomaly, ..holds(Model::Linearizable) }
-    }
-
-    fn causal_lists(&self) -> ModelResult {
-        match lists::causal(self.history, &self.options) {
-            Err(why) => undecided(Model::Causal, &why),
-            Ok(None) => holds(Model::Causal),
-            Ok(Some(anomaly)) => violated(Model::Causal, 1, anomaly),
-        }
     }
 
     /// Returns the result for a model, or `None` if that needs a search.

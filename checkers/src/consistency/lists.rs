@@ -12,7 +12,7 @@
 //! must then show in the number of copies, and a history is valid if the likeliest choice fits.
 
 use super::Options;
-use super::causal::proof;
+use super::causal::{in_time, proof};
 use super::past::CausalPasts;
 use super::views::Views;
 use crate::history::{EventType, History, OpView, Process};
@@ -117,9 +117,7 @@ fn find<'a>(
     // For each list, the first read of each session with some number of copies of an element.
     let mut shown: BTreeMap<_, BTreeMap<(&Value, usize, usize), Node>> = BTreeMap::new();
     for read in reads {
-        if options.is_stopped() {
-            return Err(Unknown::Stopped.to_string());
-        }
+        in_time(options)?;
         let seen: Vec<Node> = registers.reads(read).iter().filter_map(|r| r.writer()).collect();
         let known: BTreeSet<Node> = seen.iter().copied().collect();
         let own = copies.get(&op(read).position);

@@ -72,7 +72,10 @@ impl Part {
         while let Some(node) = removed.pop() {
             if left.nodes.remove(&node) {
                 left.write_only.remove(&node);
-                let reads = |other: &&Node| left.reads_from(registers, **other, node);
+                let reads = |other: &&Node| {
+                    !left.write_only.contains(*other)
+                        && registers.reads(**other).iter().any(|read| read.writer() == Some(node))
+                };
                 removed.extend(left.nodes.iter().filter(reads).copied());
             }
         }
@@ -84,11 +87,6 @@ impl Part {
         let both = !registers.reads(node).is_empty() && !registers.writes(node).is_empty();
         let mut left = self.clone();
         (both && left.nodes.contains(&node) && left.write_only.insert(node)).then_some(left)
-    }
-
-    fn reads_from(&self, registers: &ReadsFrom<'_>, node: Node, writer: Node) -> bool {
-        !self.write_only.contains(&node)
-            && registers.reads(node).iter().any(|read| read.writer() == Some(writer))
     }
 
     /// Returns a table of these operations. Reads that several writes can explain are omitted.

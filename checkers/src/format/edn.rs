@@ -14,9 +14,9 @@ mod write;
 
 pub(crate) use write::{write_keyword, write_value};
 
-use super::json::{DEPTH_MAX, first_duplicate};
+use super::json::DEPTH_MAX;
 use crate::history::Names;
-use crate::value::Value;
+use crate::value::{Value, first_duplicate};
 
 /// An error with its position.
 #[derive(Debug, PartialEq, Eq)]

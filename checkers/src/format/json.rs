@@ -9,7 +9,7 @@
 mod number;
 mod text;
 
-use crate::value::{List, Value};
+use crate::value::{List, Value, first_duplicate};
 use std::borrow::Cow;
 
 pub(crate) use number::number_value;
@@ -103,10 +103,7 @@ impl<'a> Scanner<'a> {
 
     /// Fails unless only white space remains.
     pub(crate) fn end(&mut self) -> Result<(), JsonError> {
-        match self.peek() {
-            None => Ok(()),
-            Some(_) => Err(self.expected("the end of the line")),
-        }
+        if self.peek().is_none() { Ok(()) } else { Err(self.expected("the end of the line")) }
     }
 
     /// Returns the error for something other than `what` at the current position.
@@ -219,13 +216,6 @@ impl<'a> Scanner<'a> {
 
 fn duplicate_key(at: usize, key: &Value) -> JsonError {
     JsonError { at, problem: Problem::Duplicate(key.as_str().unwrap_or_default().to_string()) }
-}
-
-/// Returns a key that occurs more than once.
-pub(super) fn first_duplicate<'v>(keys: impl Iterator<Item = &'v Value>) -> Option<&'v Value> {
-    let mut keys: Vec<&Value> = keys.collect();
-    keys.sort_unstable();
-    keys.windows(2).find(|two| two[0] == two[1]).map(|two| two[0])
 }
 
 #[cfg(test)]

@@ -140,7 +140,7 @@ impl<'a> OpView<'a> {
     }
 
     /// Returns the [label](EventView::error_label) of the error, if it is text.
-    pub(crate) fn error_label(&self) -> Option<&'a str> {
+    pub fn error_label(&self) -> Option<&'a str> {
         self.complete?.error_label()?.as_str()
     }
 

@@ -349,17 +349,16 @@ fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Deci
     let saturated = saturate::saturate(&mut problem, options);
     let mut effort = Effort { links: problem.links.len(), ..Effort::default() };
     let blamed = match saturated {
-        Saturation::Acyclic => None,
-        Saturation::Cycle(cycle) => Some(reduce::transactions_behind(&problem, &cycle)),
-        Saturation::NoWriter(read) => Some(reduce::transactions_behind_read(&problem, read)),
+        Saturation::Cycle(cycle) => reduce::transactions_behind(&problem, &cycle),
+        Saturation::NoWriter(read) => reduce::transactions_behind_read(&problem, read),
+        Saturation::Acyclic => {
+            let (mut solver, mut search) = (Solver::default(), Search::new(&problem, *options));
+            let outcome = solver.solve(&mut search);
+            (effort.decisions, effort.conflicts) = (solver.decisions, solver.conflicts);
+            return (outcome.map(|_| reduce::transactions_behind_search(&search)), effort);
+        }
     };
-    if let Some(blamed) = blamed {
-        return (Decision::Impossible(blamed), effort);
-    }
-    let (mut solver, mut search) = (Solver::default(), Search::new(&problem, *options));
-    let outcome = solver.solve(&mut search);
-    (effort.decisions, effort.conflicts) = (solver.decisions, solver.conflicts);
-    (outcome.map(|_| reduce::transactions_behind_search(&search)), effort)
+    (Decision::Impossible(blamed), effort)
 }
 
 /// Finds two transactions that read the same version of a key and both overwrite it.

@@ -15,6 +15,7 @@ pub(super) const OPS_MAX: usize = 12;
 
 /// Formats a value, such as `x` or `7`. Strings are quoted only if necessary.
 pub(super) fn value(value: &Value) -> String {
+    let plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/');
     match value.as_str() {
         Some(text) if text.len() <= 40 && !text.is_empty() && text.chars().all(plain) => {
             text.to_owned()
@@ -28,10 +29,6 @@ pub(super) fn value(value: &Value) -> String {
             }
         }
     }
-}
-
-fn plain(c: char) -> bool {
-    c.is_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/')
 }
 
 /// Returns the predicate from the key that represents it in a table.

@@ -91,6 +91,13 @@ pub(super) fn sorted<T: Ord>(items: &[T]) -> Vec<&T> {
     sorted
 }
 
+/// Returns a key that occurs more than once.
+pub(crate) fn first_duplicate<T: Clone + Ord>(keys: impl Iterator<Item = T>) -> Option<T> {
+    let mut keys: Vec<T> = keys.collect();
+    keys.sort_unstable();
+    keys.windows(2).find(|two| two[0] == two[1]).map(|two| two[0].clone())
+}
+
 fn rank(value: &Value) -> u8 {
     match value {
         Value::Null => 0,

@@ -8,7 +8,7 @@
 //! `"-Infinity"`.
 
 use super::Value;
-use super::compare::sorted;
+use super::compare::{first_duplicate, sorted};
 use std::borrow::Cow;
 use std::fmt;
 
@@ -161,14 +161,9 @@ pub(crate) fn write_string(out: &mut impl fmt::Write, text: &str) -> fmt::Result
 /// Returns the keys of a map as strings, or `None` if two of them would be equal, as `1` and
 /// `"1"` are.
 fn key_texts(pairs: &[(Value, Value)]) -> Option<impl Iterator<Item = Cow<'_, str>>> {
-    if pairs.iter().any(|(key, _)| !matches!(key, Value::Str(_))) {
-        let mut sorted: Vec<Cow<'_, str>> = pairs.iter().map(|(key, _)| key_text(key)).collect();
-        sorted.sort_unstable();
-        if sorted.windows(2).any(|two| two[0] == two[1]) {
-            return None;
-        }
-    }
-    Some(pairs.iter().map(|(key, _)| key_text(key)))
+    let texts = pairs.iter().map(|(key, _)| key_text(key));
+    let are_strings = pairs.iter().all(|(key, _)| matches!(key, Value::Str(_)));
+    (are_strings || first_duplicate(texts.clone()).is_none()).then_some(texts)
 }
 
 fn key_text(key: &Value) -> Cow<'_, str> {

@@ -15,6 +15,9 @@ const ANSWERED_MIN: f64 = 0.01;
 /// With fewer reads or changes than this, all reads may find the same by chance.
 pub(super) const SUCCESSES_MIN: usize = 20;
 
+/// Why a run of transactions is undecided if the database refused all changes.
+pub(crate) const NO_WRITES: &str = "no transaction that writes succeeded";
+
 /// Reports "unknown" for runs that were interrupted or whose faults had no effect.
 pub(super) static RUN: Checker = Checker {
     name: "run",
@@ -35,7 +38,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     // Transactions that only read have the same name, so `stats` does not notice this.
     let mut writers = case.history.ops().filter(|op| has_writes(op.input())).peekable();
     if writers.peek().is_some() && writers.all(|op| op.outcome != EventType::Ok) {
-        return Some("no transaction that writes succeeded".to_owned());
+        return Some(NO_WRITES.to_owned());
     }
     // Weak models allow a database to store nothing, and a bank keeps its total that way.
     let may_forget = case.claims.transactions.is_some()

@@ -2,7 +2,7 @@
 
 use super::run::{Output, Tally, resolve_again};
 use super::usage_error;
-use crate::checking::NO_OPERATIONS;
+use crate::checking::{NO_OPERATIONS, run::NO_WRITES};
 use crate::plan::command::quote;
 use crate::run::{Run, machine, results};
 use crate::terminal::{ci, interrupt};
@@ -41,7 +41,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             // It may have only operations that a correct database refuses, or none.
             if done.plan.is_shrunk {
                 let mut reports = done.verdict.checkers;
-                reports.retain(|_, it| it.why.as_deref() != Some(NO_OPERATIONS));
+                reports
+                    .retain(|_, it| !matches!(it.why.as_deref(), Some(NO_OPERATIONS | NO_WRITES)));
                 reports.remove(STATS.name);
                 done.verdict = Verdict { notes: done.verdict.notes, ..Verdict::merge(reports) };
             }

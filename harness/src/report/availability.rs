@@ -12,7 +12,7 @@ use crate::checking::histogram::Histogram;
 use crate::checking::share::is_answered;
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
-use quorate_checkers::history::{History, OpIndex};
+use quorate_checkers::history::{EventType, History, OpIndex};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -95,7 +95,11 @@ fn lanes(history: &History, end: u64) -> Vec<Lane> {
         history.op_at(index).filter(|op| op.complete.is_some_and(|event| event.index == index))
     });
     for op in ended.chain(history.ops().filter(|op| op.complete.is_none())) {
-        let (at, is_answer) = (ops::end(&op).unwrap_or(end), is_answered(&op));
+        let is_answer = match op.counted_outcome() {
+            EventType::Fail if op.error_label() == Some("held") => true,
+            outcome => outcome != EventType::Info && is_answered(&op),
+        };
+        let at = ops::end(&op).unwrap_or(end);
         all.add(at, is_answer);
         if let Some(node) = op.invoke.node() {
             nodes.entry(node).or_insert_with(none).add(at, is_answer);

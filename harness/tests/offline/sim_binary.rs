@@ -252,6 +252,24 @@ fn a_plan_that_is_shrunk_to_its_faults_passes_only_without_its_bug() {
 }
 
 #[test]
+fn a_shrunk_plan_passes_if_its_only_transaction_is_refused() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    run("sim raft-kv -w append --nodes 1 -c 1 --nemesis power -t 5s --seed 1");
+    let plan = file(bench.path(), "results", "plan.json");
+    let mut plan: Value = serde_json::from_slice(&plan).unwrap();
+    plan["schedule"] = json!([{"at_ms": 4000, "f": "power-off", "aim": "leader"}]);
+    let append = json!([["append", 1, 1]]);
+    let txn = json!({"at_ns": 4_100_000_000_u64, "thread": 0, "f": "txn", "value": append});
+    plan["script"] = json!({"operations": [txn]});
+    for (is_shrunk, code) in [(false, 2), (true, 0)] {
+        plan["is_shrunk"] = json!(is_shrunk);
+        fs::write(bench.path().join("kept.json"), plan.to_string()).unwrap();
+        expect(&run("regress kept.json"), code);
+    }
+}
+
+#[test]
 fn a_simulation_that_fails_fast_ends_at_the_same_event() {
     let bench = tempfile::tempdir().unwrap();
     let history = |options: &str| {

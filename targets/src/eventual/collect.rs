@@ -47,7 +47,7 @@ impl Eventual {
         let old: Vec<Key> = old.map(|it| it.0).filter(is_own).take(CHECKS_MAX).cloned().collect();
         for key in old {
             if is_unchecked {
-                self.purge_tombstones(key, before, cx);
+                self.purge(key, before, cx);
                 continue;
             }
             let hash = self.store.digest(&key);
@@ -100,19 +100,7 @@ impl Eventual {
         }
     }
 
-    pub(super) fn on_purge(
-        &mut self,
-        key: Key,
-        hash: u64,
-        before: u64,
-        cx: &mut Context<'_, Eventual>,
-    ) {
-        if self.store.digest(&key) == hash {
-            self.purge_tombstones(key, before, cx);
-        }
-    }
-
-    fn purge_tombstones(&mut self, key: Key, before: u64, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn purge(&mut self, key: Key, before: u64, cx: &mut Context<'_, Eventual>) {
         self.change(Record::Purged { key, before }, cx);
         self.record_state("a tombstone was purged");
     }

@@ -116,10 +116,11 @@ impl Eventual {
         let read_quorum = quorum("read-quorum", read_quorum, self.options.read_quorum)?;
         let write_quorum = quorum("write-quorum", write_quorum, self.options.write_quorum)?;
         let token = token.map(|text| Token::parse(&text)).transpose()?;
+        let was_issued = |session| self.status_of(&op, session) != RequestStatus::New;
         let plan = match update::plan(&op, self.options.resolve, token.as_ref()) {
             Plan::Refuse(reason) => return Err(reason.to_owned()),
             // A retry repeats the update that was issued, whatever a new read would return.
-            Plan::ReadThenUpdate if self.was_issued(&op, session) => Plan::Update,
+            Plan::ReadThenUpdate if session.is_some_and(was_issued) => Plan::Update,
             plan => plan,
         };
         let key = update::key_of(&op);
@@ -130,10 +131,6 @@ impl Eventual {
     pub(super) fn coordinates(&self, key: &Key) -> bool {
         self.reads.values().any(|read| read.operation.key == *key)
             || self.writes.values().any(|write| write.operation.key == *key)
-    }
-
-    fn was_issued(&self, op: &Op, session: Option<Session>) -> bool {
-        session.is_some_and(|session| self.status_of(op, session) != RequestStatus::New)
     }
 
     fn status_of(&self, op: &Op, session: Session) -> RequestStatus<'_, Cell> {

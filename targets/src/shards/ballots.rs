@@ -168,9 +168,15 @@ impl Shards {
     pub(super) fn advance_ballot(&mut self, txn: TxnId, late: bool, cx: &mut Context<'_, Shards>) {
         let Some(consensus) = self.undecided.get(&txn) else { return };
         let Some(leadership) = &consensus.leadership else { return };
-        let enough = |nodes| self.is_quorum(txn, consensus, nodes, late);
+        let is_quorum = |nodes: &BTreeSet<NodeId>| {
+            if self.protocol == Protocol::Paxos {
+                return nodes.len() > self.config.members.len() / 2;
+            }
+            let always_up = !consensus.restarted && nodes.contains(&self.config.id);
+            late && always_up || self.acceptors(txn, &consensus.participants).is_subset(nodes)
+        };
         if !leadership.proposed {
-            if enough(&leadership.promises) {
+            if is_quorum(&leadership.promises) {
                 let known = |who| leadership.known.get(who).is_some_and(|known| known.value);
                 let votes = consensus.participants.iter().map(|who| (*who, known(who)));
                 let votes: Votes = votes.collect();
@@ -182,7 +188,7 @@ impl Shards {
             }
             return;
         }
-        let chosen = |who| leadership.accepted.get(who).is_some_and(|(_, by)| enough(by));
+        let chosen = |who| leadership.accepted.get(who).is_some_and(|(_, by)| is_quorum(by));
         if consensus.participants.iter().all(chosen)
             && (late || !self.coordinator.lacks_results(txn))
         {
@@ -255,20 +261,6 @@ impl Shards {
             Protocol::Paxos => acceptors.extend(&self.config.members),
         }
         acceptors
-    }
-
-    fn is_quorum(
-        &self,
-        txn: TxnId,
-        consensus: &VoteConsensus,
-        nodes: &BTreeSet<NodeId>,
-        late: bool,
-    ) -> bool {
-        if self.protocol == Protocol::Paxos {
-            return nodes.len() > self.config.members.len() / 2;
-        }
-        let always_up = !consensus.restarted && nodes.contains(&self.config.id);
-        late && always_up || self.acceptors(txn, &consensus.participants).is_subset(nodes)
     }
 
     fn led_ballot(&mut self, txn: TxnId, ballot: Ballot) -> Option<&mut LeaderState> {

@@ -34,14 +34,13 @@ impl Shards {
                 undecided.push((txn.coordinator, *txn));
             }
             if open.silence > ASK_OTHERS {
-                let others = open.participants.iter().filter(|other| **other != txn.coordinator);
+                let is_other = |node: &&NodeId| ![txn.coordinator, self.config.id].contains(*node);
+                let others = open.participants.iter().filter(is_other);
                 undecided.extend(others.map(|other| (*other, *txn)));
             }
         }
         for (to, txn) in undecided {
-            if to != self.config.id || txn.coordinator == to {
-                self.send(to, Message::QueryOutcome { txn }, cx);
-            }
+            self.send(to, Message::QueryOutcome { txn }, cx);
         }
     }
 

@@ -58,18 +58,7 @@ impl Stream {
         self.fetch(number, cx);
     }
 
-    pub(super) fn on_diverged(
-        &mut self,
-        number: u16,
-        (end, last): (u64, u64),
-        cx: &mut Context<'_, Stream>,
-    ) {
-        let end = self.part(number).log.end_of(last).min(end);
-        self.truncate(number, end, cx);
-        self.fetch(number, cx);
-    }
-
-    fn truncate(&mut self, number: u16, end: u64, cx: &mut Context<'_, Stream>) {
+    pub(super) fn truncate(&mut self, number: u16, end: u64, cx: &mut Context<'_, Stream>) {
         let log = &mut self.parts[usize::from(number)].log;
         if end < log.end() {
             log.truncate(end);

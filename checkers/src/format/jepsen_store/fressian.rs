@@ -8,9 +8,9 @@
 //! long cached collections, with which a few bytes could describe a value of exponential size.
 
 use crate::format::edn::Scanner;
-use crate::format::json::{DEPTH_MAX, first_duplicate};
+use crate::format::json::DEPTH_MAX;
 use crate::history::{Names, ReadErrorKind};
-use crate::value::Value;
+use crate::value::{Value, first_duplicate};
 
 /// The maximum length of all text that is taken from the caches, per byte of input.
 const EXPANSION_MAX: usize = 64;

@@ -135,6 +135,8 @@ impl Service {
             (Valid::True, ..SUCCESSES_MIN) => Some(FEW_ANSWERS.to_owned()),
             _ => None,
         };
+        let done = history.ops().filter(|op| op.outcome == EventType::Ok).count();
+        let sent = run.sent.filter(|_| done > 0);
         Service {
             outside_faults: share(ops().filter(|op| !began_in(&windows, op))),
             during_faults: share(ops().filter(|op| began_in(&windows, op))),
@@ -144,7 +146,7 @@ impl Service {
             anomalies: anomalies(run),
             longest_in_doubt_lock_ms: in_doubt_locks::longest(history)
                 .map(|block| ms(block.length().0)),
-            messages_per_operation: messages_per_operation(run),
+            messages_per_operation: sent.map(|sent| sent as f64 / done as f64),
             views: Views::of(history),
             outages,
             pacelc: worst_node.map(|worst| pacelc_letters(worst, consistent, fault_free)),
@@ -176,11 +178,6 @@ fn anomalies(run: &FinishedRun) -> BTreeMap<String, u64> {
     }
     counts.retain(|_, count| *count > 0);
     counts
-}
-
-fn messages_per_operation(run: &FinishedRun) -> Option<f64> {
-    let done = run.history.ops().filter(|op| op.outcome == EventType::Ok).count();
-    (done > 0).then_some(run.sent? as f64 / done as f64)
 }
 
 fn pacelc_letters(worst: f64, consistent: Valid, fault_free: Valid) -> String {
