@@ -309,7 +309,7 @@ impl<T: Into<Value>> From<Vec<T>> for Value {
 
 impl<T: Into<Value>, const N: usize> From<[T; N]> for Value {
     fn from(items: [T; N]) -> Value {
-        Value::List(items.map(T::into).into())
+        Value::list(items.map(T::into))
     }
 }
 

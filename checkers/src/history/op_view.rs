@@ -115,11 +115,11 @@ impl<'a> OpView<'a> {
     }
 
     /// Returns whether a change returned a receipt or the contents, which say less than its
-    /// argument.
+    /// argument. The receipt of a feed says more: it has the position and the version.
     pub(crate) fn has_long_receipt(&self) -> bool {
         let is_status = |it: &Value| it.is_empty_collection() || it.as_map().is_some();
         let fits = |it| ADDS.contains(&self.verb()) || self.verb() == "write" && is_status(it);
-        self.output().is_some_and(fits)
+        self.output().is_some_and(|it| fits(it) && it.get("position").is_none())
             && !self.input().is_null()
             && self.short_result().is_none()
             && success(self).is_none()

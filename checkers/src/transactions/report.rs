@@ -127,13 +127,8 @@ impl Report<'_, '_> {
         let how = (self.workload == Workload::Register).then_some(self.options.if_order_unknown);
         match how {
             Some(IfOrderUnknown::Search) => {
-                anomalies.extend(holds.search(
-                    self.table,
-                    &requested,
-                    self.options,
-                    true,
-                    self.stop,
-                ));
+                let found = holds.search(self.table, &requested, self.options, true, self.stop);
+                anomalies.extend(found);
                 let whole = self.doubt_other_orders(&mut holds, open.is_none());
                 anomalies.extend(self.decide_open(&mut holds, &requested, whole));
                 if open.is_some() {

@@ -62,12 +62,6 @@ impl From<Vec<Value>> for List {
     }
 }
 
-impl<const N: usize> From<[Value; N]> for List {
-    fn from(items: [Value; N]) -> List {
-        Box::<[Value]>::from(items).into()
-    }
-}
-
 impl FromIterator<Value> for List {
     fn from_iter<I: IntoIterator<Item = Value>>(items: I) -> List {
         Box::<[Value]>::from_iter(items).into()

@@ -12,7 +12,7 @@ use super::model_options::OTHER_NAME;
 use super::{ModelOptions, Request, models};
 use crate::plan::Plan;
 use crate::usage::{usage_error, usage_error_from};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_checkers::checker::{CAUSAL_REVERSE, Claims, SNAPSHOTS, TIMESTAMPS};
 use quorate_checkers::consistency;
 use quorate_checkers::history::History;
@@ -88,9 +88,7 @@ fn for_workload(
         (Err(_), Some(object)) => return Ok(for_objects(vec![object])),
         (entry, _) => entry.map_err(usage_error_from)?,
     };
-    if has_models && !takes(entry, requested) {
-        return Err(unfit_models(name, entry.checks));
-    }
+    ensure!(!has_models || takes(entry, requested), unfit_models(name, entry.checks));
     let has_transactions = transactions_of(entry).is_some() && !is_empty;
     if has_transactions {
         expect_transactions(history)?;

@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn long_lists_show_the_relevant_elements() {
         let list = |n: i64| Value::List((1..=n).map(Value::from).collect());
-        let read = |n| Value::List([Value::from("r"), Value::from("x"), list(n)].into());
+        let read = |n| Value::list([Value::from("r"), Value::from("x"), list(n)]);
         let seen = |element: &Json| {
             mop(&read(30), Some(&StepRole { at: 0, seen: Some(element), missing: None }))
         };

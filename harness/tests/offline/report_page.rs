@@ -196,6 +196,22 @@ fn clock_offsets_are_plotted() {
 }
 
 #[test]
+fn a_held_lock_is_an_answer_but_an_error_as_a_result_is_none() {
+    let has_gap = |end: &str| {
+        let events = (0..60_u64).map(|at| {
+            let end = if (10..50).contains(&at) { end } else { r#""type":"ok""# };
+            let op = format!(r#""time":{},"process":0,"f":"acquire""#, at * 100_000_000);
+            format!("{{{op},\"type\":\"invoke\"}}\n{{{op},{end}}}\n")
+        });
+        let history = jsonl::read(events.collect::<String>().as_bytes(), "lock").unwrap();
+        page(&history, &Verdict::merge([])).contains("No node answered in")
+    };
+    assert!(has_gap(r#""type":"fail","error":["unavailable","no leader"]"#));
+    assert!(!has_gap(r#""type":"fail","error":["held","by another"]"#));
+    assert!(has_gap(r#""type":"ok","value":{"error":"timeout"}"#));
+}
+
+#[test]
 fn a_run_without_operations_has_a_report() {
     let history = History::from_events(Vec::new()).unwrap();
     let page = page(&history, &Verdict::merge([]));

@@ -258,9 +258,9 @@ fn a_shrunk_plan_passes_if_its_only_transaction_is_refused() {
     run("sim raft-kv -w append --nodes 1 -c 1 --nemesis power -t 5s --seed 1");
     let plan = file(bench.path(), "results", "plan.json");
     let mut plan: Value = serde_json::from_slice(&plan).unwrap();
-    plan["schedule"] = json!([{"at_ms": 4000, "f": "power-off", "aim": "leader"}]);
-    let append = json!([["append", 1, 1]]);
-    let txn = json!({"at_ns": 4_100_000_000_u64, "thread": 0, "f": "txn", "value": append});
+    plan["schedule"] = json!([{"at_ms": 1000, "f": "power-off", "aim": "leader"}]);
+    let (at, append) = (1_100_000_000, json!([["append", 1, 1]]));
+    let txn = json!({"at_ns": at, "thread": 0, "f": "txn", "value": append, "at": ["n1"]});
     plan["script"] = json!({"operations": [txn]});
     for (is_shrunk, code) in [(false, 2), (true, 0)] {
         plan["is_shrunk"] = json!(is_shrunk);
