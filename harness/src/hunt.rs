@@ -228,7 +228,7 @@ fn outcome(number: u64, plan: &Plan) -> Tally {
         Ok(trial) => trial,
         Err(error) => return one_run(Some(format!("{error:#}"))),
     };
-    let undecided = trial.undecided();
+    let undecided = trial.undecided().filter(|_| trial.failure().is_none());
     let is_starved =
         trial.verdict.checkers.get("stats").is_some_and(|it| it.valid == Valid::Unknown);
     let is_idle = plan.clients_only && checks_only_success(plan);

@@ -118,9 +118,12 @@ impl<'a> OpView<'a> {
     /// argument. The receipt of a feed says more: it has the position and the version.
     pub(crate) fn has_long_receipt(&self) -> bool {
         let is_status = |it: &Value| it.is_empty_collection() || it.as_map().is_some();
-        let fits = |it| ADDS.contains(&self.verb()) || self.verb() == "write" && is_status(it);
-        self.output().is_some_and(|it| fits(it) && it.get("position").is_none())
-            && !self.input().is_null()
+        let has_steps = matches!(self.input().as_list(), Some([Value::List(_), ..]));
+        self.output().is_some_and(|result| match self.verb() {
+            "append" if result.get("position").is_some() => false,
+            "write" => is_status(result),
+            verb => ADDS.contains(&verb) && (!has_steps || is_status(result)),
+        }) && !self.input().is_null()
             && self.short_result().is_none()
             && success(self).is_none()
     }

@@ -16,10 +16,7 @@ pub fn check(history: &History) -> CheckerReport {
         let is_body = id.get("type").and_then(Value::as_str) == Some("generate_ok");
         let id = if is_body { id.get("id").unwrap_or(&Value::Null) } else { id };
         let earlier = *first.entry((op.key(), id)).or_insert(op);
-        let is_blank = |it: &Value| it.is_null() || it.as_str() == Some("");
-        let is_empty = id.items_or_self().iter().all(is_blank)
-            || id.as_map().is_some_and(|fields| fields.iter().all(|field| is_blank(&field.1)));
-        if matches!(id, Value::Bool(_)) || is_empty || id.has_error() {
+        if matches!(id, Value::Bool(_)) || is_blank(id) || id.has_error() {
             findings.undecided(|| format!("the generate at event {} has no id", op.invoke.index));
         } else if earlier.position != op.position {
             findings.add("duplicate-id", [earlier, op], || {
@@ -29,6 +26,12 @@ pub fn check(history: &History) -> CheckerReport {
         }
     }
     findings.report(results(history.ops(), "generate").count(), "no id was generated")
+}
+
+fn is_blank(id: &Value) -> bool {
+    let fields = id.as_map().map(|fields| fields.iter().all(|field| is_blank(&field.1)));
+    let items = id.as_items().map(|items| items.iter().all(is_blank));
+    fields.or(items).unwrap_or(id.is_null() || id.as_str() == Some(""))
 }
 
 #[cfg(test)]

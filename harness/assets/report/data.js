@@ -135,8 +135,9 @@ const label = (ops, op) => {
   else if (ok) {
     let result = valueText(ops, ops.output[op], ops.input[op]);
     if (ops.flags[op] & WHOLE) result = resultText(result);
-    // As in the pictures, a plain result makes sense only beside its argument: `add 2 → 7`.
-    const isPlain = shown !== 'null' && result !== shown && !/^[[{…]/.test(result);
+    // As in the pictures, a plain result or a receipt needs its argument: `add 2 → 7`.
+    const isShort = !/^[[{…]/.test(result) || result.startsWith('{') && !/^[[{…]/.test(shown);
+    const isPlain = shown !== 'null' && result !== shown && isShort;
     if (READS.includes(f) && !shown.startsWith('[')) shown = result;
     else if (result !== 'null') shown = isPlain ? `${shown} → ${result}` : result;
   }

@@ -109,7 +109,7 @@ impl<'a> Remaining<'a> {
 
 /// Checks whether an operation that succeeded has another outcome in a reading that keeps its
 /// index.
-fn has_other_outcome(reading: &History, op: &OpView<'_>) -> bool {
+pub(super) fn has_other_outcome(reading: &History, op: &OpView<'_>) -> bool {
     let is_same = |it: &OpView<'_>| {
         (it.f(), it.key(), it.input(), it.invoke.time())
             == (op.f(), op.key(), op.input(), op.invoke.time())

@@ -52,7 +52,7 @@ impl<'a> TimedAccesses<'a> {
         let mut ended: Vec<usize> = (1..self.writes.len()).collect();
         ended.sort_unstable_by_key(|number| self.writes[*number].latest);
         let mut ended = ended.into_iter().peekable();
-        let mut counts = Counts::new(self.writes.len());
+        let mut counts = Counts(vec![0; self.writes.len() + 1]);
         let mut most = 0;
         // Accesses and writes are in the order of their starts.
         for access in self.accesses {
@@ -127,10 +127,6 @@ impl<'a> TimedAccesses<'a> {
 struct Counts(Vec<u32>);
 
 impl Counts {
-    fn new(places: usize) -> Counts {
-        Counts(vec![0; places + 1])
-    }
-
     fn add(&mut self, place: usize) {
         // Mirrored, so that prefixes of the tree are suffixes of the positions.
         let mut at = self.0.len() - 1 - place;

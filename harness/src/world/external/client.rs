@@ -293,22 +293,20 @@ impl CommandClient {
 
     /// Takes the process for a node, or starts a new one. Also returns whether it is new.
     async fn take(&mut self, node: NodeId) -> Result<(ClientProcess, bool), CommandError> {
-        if let Some(mut running) = self.running.remove(&node) {
+        let extra = self.answers_twice(node, Duration::ZERO).await;
+        match (self.running.remove(&node), extra) {
+            (_, Some(error)) => Err(error),
             // If it has exited, the operation ends with `info`, because its session is over.
-            let Some(line) = running.extra_line(Duration::ZERO).await else {
-                return Ok((running, false));
-            };
-            parse(&line)?;
-            return Err(CommandError::SecondAnswer(shorten(&line)));
+            (Some(running), None) => Ok((running, false)),
+            (None, None) => Ok((ClientProcess::start(&self.deployment, node)?, true)),
         }
-        Ok((ClientProcess::start(&self.deployment, node)?, true))
     }
 
     /// Checks whether the process of a node prints anything within this time although there is no
     /// open operation.
     pub async fn answers_twice(&mut self, node: NodeId, limit: Duration) -> Option<CommandError> {
         let line = self.running.get_mut(&node)?.extra_line(limit).await?;
-        Some(CommandError::SecondAnswer(shorten(&line)))
+        parse(&line).err().or_else(|| Some(CommandError::SecondAnswer(shorten(&line))))
     }
 
     /// Returns whether the database is the reason why a new process could not serve. If earlier
