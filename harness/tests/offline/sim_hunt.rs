@@ -47,6 +47,13 @@ fn hunt_in(target: &str, bugs: &[&str], runs: u64, change: impl FnOnce(&mut Opti
     hunt::hunt(&options, &mut |_| {}).unwrap()
 }
 
+#[test]
+fn a_failed_run_is_not_undecided_too() {
+    let tally = hunt_in("saga-orders", &["oversell"], 4, |options| options.first = false);
+    assert!(!tally.failures.is_empty());
+    assert!(tally.valid + tally.undecided + tally.failures.len() as u64 <= tally.runs);
+}
+
 /// Returns whether to run tests that take too long for every day.
 fn nightly() -> bool {
     std::env::var_os("QUORATE_NIGHTLY").is_some()
