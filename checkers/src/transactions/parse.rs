@@ -307,18 +307,10 @@ fn add_micro_ops<'h>(
             Some(outer) => table.key_id(&Value::list([outer.clone(), key.clone()])),
         };
         // A read that repeats its invocation has a placeholder, such as `0` or `[]`, not a result.
-        let is_unknown = !has_results
-            && (op.outcome == EventType::Fail
-                || value.is_null()
-                || invoked.get(position) == Some(item));
-        let steps = invoked.get(position).into_iter().chain([item]);
-        for step in steps.filter(|_| rows.is_some() && op.outcome != EventType::Fail) {
-            if let Some([f, _, extra]) = step.as_list()
-                && f.as_str() == Some("delete")
-                && !extra.is_null()
-            {
-                return Err(malformed("[2]", DELETED, extra));
-            }
+        let is_placeholder = value.is_null() || invoked.get(position) == Some(item);
+        let is_unknown = !has_results && (op.outcome == EventType::Fail || is_placeholder);
+        if let Some(extra) = rows.and_then(|_| extra_of_delete(op, position, item)) {
+            return Err(malformed("[2]", DELETED, extra));
         }
         let action = match (verb, value, rows) {
             ("r", ..) | ("rp", _, Some(_)) if is_unknown => Action::ReadUnknown,
@@ -349,6 +341,16 @@ fn add_micro_ops<'h>(
         table.push(key, action);
     }
     Ok(())
+}
+
+/// Returns the result or the condition of a step that may have deleted a row.
+fn extra_of_delete<'a>(op: &OpView<'a>, position: usize, item: &'a Value) -> Option<&'a Value> {
+    let invoked = op.input().as_list().and_then(|all| all.get(position));
+    let mut steps = invoked.into_iter().chain([item]).filter(|_| op.outcome != EventType::Fail);
+    steps.find_map(|step| match step.as_list()? {
+        [f, _, extra] if f.as_str() == Some("delete") && !extra.is_null() => Some(extra),
+        _ => None,
+    })
 }
 
 /// Adds the rows of an operation `init`. Unless it succeeded, they are writes like any others.

@@ -95,10 +95,8 @@ fn lanes(history: &History, end: u64) -> Vec<Lane> {
         history.op_at(index).filter(|op| op.complete.is_some_and(|event| event.index == index))
     });
     for op in ended.chain(history.ops().filter(|op| op.complete.is_none())) {
-        let is_answer = match op.counted_outcome() {
-            EventType::Fail if op.error_label() == Some("held") => true,
-            outcome => outcome != EventType::Info && is_answered(&op),
-        };
+        let is_held = op.outcome == EventType::Fail && op.error_label() == Some("held");
+        let is_answer = is_held || is_answered(&op) && op.counted_outcome() != EventType::Info;
         let at = ops::end(&op).unwrap_or(end);
         all.add(at, is_answer);
         if let Some(node) = op.invoke.node() {

@@ -87,6 +87,14 @@ fn a_client_with_a_bug_ends_the_run() {
 }
 
 #[test]
+fn debug_output_is_no_second_answer() {
+    let (_folder, code, stderr) =
+        run(r#"read -r first; printf '{"type":"ok","value":null}\ndone\n'; cat"#);
+    assert_eq!(code, Some(254), "{stderr}");
+    assert!(stderr.contains("printed `done`"), "{stderr}");
+}
+
+#[test]
 fn debug_output_is_no_outage() {
     let client = r#"while read -r next; do case $next in *probe*) ;; *) echo debug;; esac
         echo '{"type":"ok","value":null}'; done"#;

@@ -298,13 +298,6 @@ fn errors_in_target_files_are_reported_before_the_load() {
             ),
             &["client of n1", "twice"],
         ),
-        (
-            format!(
-                "{sleeps}client = '''read -r l; echo '{{\"type\":\"ok\",\"value\":null}}'; \
-                 echo done; cat'''\n"
-            ),
-            &["client of n1", "printed `done`"],
-        ),
         (format!("{sleeps}client = 'no-such-client'\n"), &["client of n1", "no-such-client"]),
         (
             format!("{sleeps}client = 'c {{ip}}:{port}'\n"),
