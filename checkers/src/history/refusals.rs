@@ -58,7 +58,7 @@ impl History {
                 || adds(op) && success(op) == Some(true)
         };
         let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
-        // No read returns a written `false` as the first item of a list, unless it was that.
+        // A register that holds `false`, or has it later in a list, does not return `[false, …]`.
         let stored = self.ops().filter(|op| !ASKS.contains(&op.verb())).flat_map(|op| {
             let parts = op.written().items_or_self().iter().chain([op.written()]);
             parts.filter(move |it| !sets(&op) || **it != false.into())

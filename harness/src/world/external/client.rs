@@ -293,11 +293,10 @@ impl CommandClient {
 
     /// Takes the process for a node, or starts a new one. Also returns whether it is new.
     async fn take(&mut self, node: NodeId) -> Result<(ClientProcess, bool), CommandError> {
-        let extra = self.answers_twice(node, Duration::ZERO).await;
-        match (self.running.remove(&node), extra) {
-            (_, Some(error)) => Err(error),
+        match (self.answers_twice(node, Duration::ZERO).await, self.running.remove(&node)) {
+            (Some(error), _) => Err(error),
             // If it has exited, the operation ends with `info`, because its session is over.
-            (Some(running), None) => Ok((running, false)),
+            (None, Some(running)) => Ok((running, false)),
             (None, None) => Ok((ClientProcess::start(&self.deployment, node)?, true)),
         }
     }

@@ -68,8 +68,9 @@ impl Envelope {
 
     /// Parses a line that a node printed. The error says why it is not a valid message.
     pub(super) fn parse(line: &str, members: &[NodeId]) -> Result<Envelope, String> {
-        let value = Value::from_json(line)
-            .ok_or("it is not JSON with valid Unicode and at most 100 levels")?;
+        let with_limits = "it is not JSON with valid Unicode and at most 100 levels";
+        let why = if line.starts_with('{') { with_limits } else { "it is not JSON" };
+        let value = Value::from_json(line).ok_or(why)?;
         let party = |name: &str| {
             let field = value.get(name).ok_or_else(|| format!("it has no `{name}`"))?;
             let text = field.as_str().ok_or_else(|| format!("its `{name}` is not a string"))?;
