@@ -88,7 +88,7 @@ fn a_correct_node_passes_under_all_faults() {
 /// Nodes that violate the protocol: a program, the expected exit code, and a part of the expected
 /// output.
 const CULPRITS: [(&str, i32, &str); 7] = [
-    ("print('Hello!', flush=True)\nserve()", 1, "at most 100 levels: Hello!"),
+    ("print('Hello!', flush=True)\nserve()", 1, "it is not JSON: Hello!"),
     ("print('a secret', file=sys.stderr)\nsys.exit(3)", 1, "a secret"),
     ("serve(lambda _: sys.exit('no more'))", 1, "no more"),
     ("serve(lambda _: {'type': 'eco_ok'})", 1, "a reply of type `echo_ok`"),
@@ -97,7 +97,7 @@ const CULPRITS: [(&str, i32, &str); 7] = [
         "sys.stdin = map(next, [sys.stdin] * 2)\nserve(times=30)\nprint('Hi!', flush=True)\n\
          time.sleep(1000)",
         1,
-        "at most 100 levels: Hi!",
+        "it is not JSON: Hi!",
     ),
     ("time.sleep(1000)", 1, "no answer within 30 s"),
 ];
