@@ -68,6 +68,8 @@ fn a_shrunk_run_needs_no_faults() {
     let trial = carry_out(&plan, Detail::Digest).unwrap();
     assert_eq!(trial.verdict.valid, Valid::Unknown);
     plan.script = Some(Script::record(&trial.history, plan.concurrency));
+    assert_eq!(carry_out(&plan, Detail::Digest).unwrap().verdict.valid, Valid::Unknown);
+    plan.is_shrunk = true;
     assert_eq!(carry_out(&plan, Detail::Digest).unwrap().verdict.valid, Valid::True);
 }
 
