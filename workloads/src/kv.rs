@@ -7,9 +7,10 @@
 //! | `write` | the new value | the same |
 //! | `cas` | `[old,new]` | the same |
 
-use crate::completion::{Completion, error, mismatch, ok, unanswered, uncertain};
+use crate::completion::{Completion, error, failed, ok, unanswered, uncertain};
 use crate::generator::Invocation;
 use quorate_checkers::history::EventType;
+use quorate_checkers::recovery::UNEXPECTED;
 use quorate_checkers::value::Value;
 use quorate_targets::api::kv::{Op, Request, Response, Session};
 use quorate_targets::api::{self, Outcome};
@@ -47,7 +48,9 @@ pub fn decode(invocation: &Invocation, outcome: Outcome) -> Completion {
             precondition_failed(invocation, seen.map(Value::from))
         }
         (_, Response::Error { definite, reason }) => error(invocation, uncertain, definite, reason),
-        _ => mismatch(invocation, uncertain),
+        (_, Response::Value { .. }) => failed(invocation, uncertain, UNEXPECTED, "value"),
+        (_, Response::Done) => failed(invocation, uncertain, UNEXPECTED, "done"),
+        (_, Response::Mismatch { .. }) => failed(invocation, uncertain, UNEXPECTED, "mismatch"),
     }
 }
 

@@ -110,7 +110,9 @@ impl Observer<RaftKv> for Invariants {
         if let Input::Message { from, message: replica::Message::Consensus(message) } = input {
             self.election_safety.receive(*from, id, message);
             self.confirmation.receive(*from, id, message);
-            coverage::count_message(node, message, &mut self.counters);
+            if matches!(message, Message::Append(append) if append.term < node.term) {
+                self.counters.hit("a late message from an earlier term arrived");
+            }
         }
         self.before.insert(id, StateBefore::of(node));
     }

@@ -2,7 +2,7 @@
 
 use super::super::AppendResult;
 use super::commitment::Commitment;
-use super::{Member, Message, Step};
+use super::{Message, Step};
 use crate::node::Effect;
 use crate::replica::Consensus;
 use crate::sim::CoverageCounters;
@@ -20,12 +20,6 @@ pub(super) const STATES: &[&str] = &[
     "a snapshot was installed",
     "a late message from an earlier term arrived",
 ];
-
-pub(super) fn count_message(node: &Member, message: &Message, counters: &mut CoverageCounters) {
-    if matches!(message, Message::Append(append) if append.term < node.term) {
-        counters.hit("a late message from an earlier term arrived");
-    }
-}
 
 pub(super) fn count(step: &Step<'_>, committed: &Commitment, counters: &mut CoverageCounters) {
     let (node, before) = (step.node, &step.before);
