@@ -68,7 +68,9 @@ pub fn check(history: &History) -> CheckerReport {
             let error =
                 error.map_or_else(String::new, |error| format!("; the first error: {error}"));
             let hint = match by_f.get("cas") {
-                Some(Counts { ok: 0, count: CAS_ATTEMPTS_MIN.., .. }) if never.len() == 1 => {
+                Some(Counts { ok: 0, count: CAS_ATTEMPTS_MIN.., .. })
+                    if never.len() == 1 && !error.contains("precondition") =>
+                {
                     ". If there is no compare-and-set, `quorate run` takes --workload-opt cas=0"
                 }
                 _ => "",

@@ -17,8 +17,8 @@ pub const VARIABLE: &str = "QUORATE_PASSWORD";
 /// The variable, as it appears in texts.
 pub const MARK: &str = "$QUORATE_PASSWORD";
 /// Names of options, parameters and variables that contain a password end like this.
-const NAMES: [&str; 8] =
-    ["password", "passwd", "pwd", "secret", "token", "apikey", "requirepass", "masterauth"];
+const NAMES: &str = "password passwd pwd _pass secret token api_key apikey secret_key secretkey \
+                     secret_access_key requirepass masterauth";
 /// Schemes that begin like this have no `@` in their paths, so it ends a password.
 const DATABASES: [&str; 7] = ["postgres", "mysql", "mariadb", "redis", "nats", "etcd", "amqp"];
 /// These values are no passwords, whatever their name is. The last ends a masked URL in an error.
@@ -70,9 +70,24 @@ pub fn mask(output: &str) -> String {
     let mut passwords: Vec<String> = locked(&PASSWORDS).iter().cloned().collect();
     passwords.extend(std::env::var(VARIABLE));
     passwords.retain(|password| password.len() >= MASKED_MIN);
+    // In JSON, Python also escapes all but ASCII, and Go the characters of HTML.
+    let escapes: [fn(char) -> bool; 3] = [|_| false, |c| !c.is_ascii(), |c| "<>&".contains(c)];
+    passwords.extend(passwords.clone().iter().flat_map(|it| escapes.map(|more| in_json(it, more))));
     // The longest first, because one may contain another.
     passwords.sort_by_key(String::len);
     passwords.iter().rfold(output.to_owned(), |output, password| output.replace(password, MARK))
+}
+
+/// Returns a password as it stands in a JSON string, in which `more` characters are escaped.
+fn in_json(password: &str, more: fn(char) -> bool) -> String {
+    let escape = |c: char| match c {
+        '"' | '\\' => format!("\\{c}"),
+        _ if more(c) => {
+            c.encode_utf16(&mut [0; 2]).iter().map(|it| format!("\\u{it:04x}")).collect()
+        }
+        _ => c.into(),
+    };
+    password.chars().map(escape).collect()
 }
 
 /// Returns the user or the password of a URL without its escapes.
@@ -182,10 +197,10 @@ pub fn split(url: &Url) -> (String, Option<String>) {
 
 /// Checks whether an option, a parameter or a variable with this name contains a password.
 pub(crate) fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase().replace("_key", "key").replace("-key", "key");
+    let name = name.to_ascii_lowercase().replace('-', "_");
     // A flag such as `--no-password` has no value.
-    let is_switch = name.starts_with("--no-") || name.starts_with("--skip-");
-    !is_switch && NAMES.iter().any(|end| name.ends_with(end))
+    let is_switch = name.starts_with("__no_") || name.starts_with("__skip_");
+    !is_switch && NAMES.split(' ').any(|end| name.ends_with(end))
 }
 
 /// Finds the password of the URL whose `://` ends at `begin`. People do not always escape their
@@ -216,9 +231,10 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     let port = first.split_once(['/', '?']).filter(|_| first.contains(['/', '=']));
     let length = port.is_none_or(|(port, _)| !is_port(port)).then_some(first.len() + more(host)?);
     let is_database = DATABASES.iter().any(|it| text[before.len()..].starts_with(it));
-    let last = rest.split(['?', ',', ';', ':', ' ']).next()?.rfind('@').filter(|_| is_database);
+    let value = rest.find('?').and_then(|query| Some(query + rest[query..].find('=')?));
+    let last = rest[..value.unwrap_or(rest.len())].split([',', ' ']).next()?.rfind('@');
     let begin = begin + user.len() + 1;
-    Some(begin..begin + length.max(last)?)
+    Some(begin..begin + length.max(last.filter(|_| is_database))?)
 }
 
 /// Returns the characters that end the value of the parameter at `begin`, if that is in the query
@@ -328,6 +344,11 @@ mod tests {
             (r#""c '{\"token\": \"x\"}'""#, r#""c '{\"token\": \"*\"}'""#),
             ("x://h:1;password=a@b;c=d x://token:e@h", "x://h:*;c=d x://token:*@h"),
             (r#""db password=\"a b\"""#, r#""db password=\"*\"""#),
+            (
+                "SECRET_KEY=a DB_PASS=b db --pass c bypass=1",
+                "SECRET_KEY=* DB_PASS=* db --pass * bypass=1",
+            ),
+            ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),
         ] {
             let shown = hide(text);
             assert_eq!(shown, expected.replace('*', MARK));
@@ -368,6 +389,14 @@ mod tests {
         assert_eq!(shown.join(" "), "--password * -v --token=* --token=*".replace('*', MARK));
         assert_eq!(reveal_arguments(&shown), given);
         assert!(reveal_arguments(&[]).is_empty());
+    }
+
+    #[test]
+    fn passwords_are_masked_in_json() {
+        hide_option("password", "ä&\"~7");
+        for form in [r#"ä&\"~7"#, r#"\u00e4&\"~7"#, r#"ä\u0026\"~7"#] {
+            assert_eq!(mask(form), MARK);
+        }
     }
 
     #[test]

@@ -114,9 +114,13 @@ impl History {
         let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
         let is_done =
             |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(first.invoke.index);
-        // If the results differ, some may be refusals, as those of `SETNX` are.
+        // If the results differ, some may be refusals, as those of `SETNX` are. One that is like
+        // the value may be what the object already held, unless it counts a single row.
         let results: BTreeSet<_> = inits().filter_map(|op| op.output()).collect();
-        let is_usual = |it: &Value| results.len() == 1 && *it != false.into() && !it.has_error();
+        let is_status = |it: &Value| it.kind() != value.kind() || *it == Value::Int(1);
+        let is_usual = |it: &Value| {
+            results.len() == 1 && is_status(it) && *it != false.into() && !it.has_error()
+        };
         let is_set = |it: &Value| *it == value || it.is_success() || is_usual(it);
         let has_set =
             |op: &OpView<'_>| op.output().is_some_and(is_set) && success(op) != Some(false);

@@ -33,6 +33,12 @@ impl<'a> OpView<'a> {
         self.invoke.process()
     }
 
+    /// Returns the process that the file names, even if the operation was moved to another one.
+    pub(crate) fn original_process(&self) -> Process {
+        let own = self.invoke.field(super::ORIGINAL_PROCESS).and_then(Value::as_int);
+        own.map_or(self.process(), |it| Process::Client(it.cast_unsigned()))
+    }
+
     /// Returns the operation's name.
     #[inline]
     pub fn f(&self) -> &'a Name {
@@ -90,7 +96,7 @@ impl<'a> OpView<'a> {
                 own.iter().all(|field| all.iter().any(|it| it.0 == field.0))
                     && !Value::Map(new).has_error()
             });
-        let is_change = !ASKS.contains(&self.verb()) && self.verb() != "echo";
+        let is_change = !ASKS.contains(&self.verb()) && !matches!(self.verb(), "contains" | "echo");
         is_change && !repeats && success(self).is_none()
     }
 

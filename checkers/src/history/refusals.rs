@@ -37,14 +37,18 @@ fn nulls<'a>(op: &OpView<'a>, name: &'a str) -> impl Iterator<Item = (usize, &'a
     })
 }
 
-fn begins_with_false(value: &Value) -> bool {
-    *value == false.into() || value.as_list().and_then(<[_]>::first).is_some_and(begins_with_false)
+/// Returns the result of an add, or its only item.
+fn status<'a>(op: &OpView<'a>) -> Option<&'a Value> {
+    op.output().map(|it| match it.as_list() {
+        Some([only]) if it != op.input() => only,
+        _ => it,
+    })
 }
 
 impl History {
     /// Returns a history in which the updates that returned `null` have an unknown outcome, and one
     /// of them. That needs others with a status or a sum, as after a `SET NX` of Redis. Changes
-    /// that returned an error are always among them, as are reads if no value looks like one.
+    /// that returned an error are always among them, as are reads unless it was stored.
     pub fn with_refusals_open(&self) -> Option<(History, OpView<'_>)> {
         let adds = |op: &OpView<'_>| ADDS.contains(&op.verb());
         // A delete has no argument, and nothing to refuse.
@@ -64,11 +68,19 @@ impl History {
             parts.filter(move |it| !sets(&op) || **it != false.into())
         });
         let stored = stored.chain(self.initial_items().flat_map(Value::items_or_self));
-        let alike = stored.filter(|it| it.has_error() || begins_with_false(it));
-        let forms = LazyCell::new(|| alike.map(begins_with_false).collect::<BTreeSet<_>>());
+        let stored = LazyCell::new(|| stored.collect::<BTreeSet<_>>());
+        // The adds of a counter may return negative sums.
+        let is_counter = LazyCell::new(|| {
+            self.ops()
+                .all(|op| op.verb() != "read" || op.output().and_then(Value::as_items).is_none())
+        });
         let is_open = |op: &OpView<'_>| match op.output() {
             Some(result) if ASKS.contains(&op.verb()) => {
-                result.has_error() && !forms.contains(&begins_with_false(result))
+                let mut parts = result.items_or_self().iter().take(1).chain([result]);
+                result.has_error() && !parts.any(|it| stored.contains(it))
+            }
+            Some(result @ Value::Int(..0)) if adds(op) || op.verb() == "remove" => {
+                result != op.input() && (op.verb() != "add" || !*is_counter)
             }
             Some(Value::Null) if adds(op) || sets(op) => {
                 names.contains(op.f()) || op.verb() == "cas" && !names.is_empty()
@@ -287,9 +299,9 @@ impl History {
         of_keys.chain([self.initial()]).flat_map(Value::items_or_self)
     }
 
-    /// Returns the adds that were recorded as `ok`, with their results.
+    /// Returns the adds that were recorded as `ok`, with their [statuses](status).
     fn adds(&self) -> impl Iterator<Item = (OpView<'_>, &Value)> {
-        self.ops().filter(self.is_add()).filter_map(|op| Some((op, op.output()?)))
+        self.ops().filter(self.is_add()).filter_map(|op| Some((op, status(&op)?)))
     }
 
     /// Returns the adds of a counter that return no sums, if their results are both 0 and 1.
@@ -356,7 +368,7 @@ impl History {
             by_item
                 .entry((op.key(), op.input()))
                 .and_modify(|it| *it = None)
-                .or_insert(op.output());
+                .or_insert(status(&op));
         }
         // An initial or a written item may be found although its add was refused.
         let old = self.items_without_adds();

@@ -16,7 +16,8 @@ pub fn check(history: &History) -> CheckerReport {
     if has_rows(history.initial()) {
         findings.undecided(|| "the groups must be empty at first".to_owned());
     }
-    let inserts = || history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
+    let ops = || history.ops().map(|op| OpView { outcome: op.counted_outcome(), ..op });
+    let inserts = || ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
     let (read, last_reads) = reads(history, &mut findings);
     let mut unexplained = read.clone();
     let mut groups: BTreeMap<Group<'_>, Vec<OpView<'_>>> = BTreeMap::new();

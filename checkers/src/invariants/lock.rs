@@ -256,7 +256,7 @@ fn sections<'a>(
     // The writes and releases that may be those of any client that crashed.
     let mut strays = Vec::new();
     for op in history.ops() {
-        let (lock, own) = (op.key(), (op.key(), op.process()));
+        let (lock, own) = (op.key(), (op.key(), op.original_process()));
         let of_value = || owners.get(&(lock, op.input())).copied();
         let hold = if open.contains_key(&own) { Some(own) } else { of_value().map(|p| (lock, p)) };
         // A value that has changed hands may be shared, unless its last owner has crashed.
@@ -279,8 +279,8 @@ fn sections<'a>(
                     done.entry(lock).or_default().extend(open.insert(own, Section::new(op)));
                 }
                 if !op.input().is_null() && !shared.contains(&(lock, op.input())) {
-                    let before = owners.insert((lock, op.input()), op.process());
-                    if before.is_some_and(|other| other != op.process()) {
+                    let before = owners.insert((lock, op.input()), own.1);
+                    if before.is_some_and(|other| other != own.1) {
                         reused.insert((lock, op.input()));
                     }
                 }

@@ -59,7 +59,7 @@ pub(super) fn with_results(
     let adds_status = stored.any(|it| it.items_or_self().iter().any(Value::is_success));
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|it| *it != op.input() && success(op).is_none());
-        let items = result.and_then(Value::as_list).unwrap_or_default();
+        let items = result.and_then(Value::as_items).unwrap_or_default();
         let text = result.filter(|it| !it.is_ok()).and_then(Value::as_str);
         match (op.verb(), text.and_then(&*strip)) {
             // The status of a write, such as an ETag, may end with a piece, but rarely has two.

@@ -1,7 +1,7 @@
 //! Describes operations, their results, times and keys for explanations.
 
 use crate::grouped::distinct;
-use crate::history::{ADDS, EventType, Nanos, OpIndex, OpView};
+use crate::history::{ADDS, ASKS, EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use std::fmt;
 
@@ -46,7 +46,7 @@ impl fmt::Display for ShortDuration {
 /// Returns the value that says most about an operation: its result if it returned one, otherwise
 /// its argument.
 pub(crate) fn main_value<'a>(op: &OpView<'a>) -> &'a Value {
-    op.output().filter(|output| !output.is_null()).unwrap_or(op.input())
+    op.output().filter(|it| !it.is_null() || ASKS.contains(&op.verb())).unwrap_or(op.input())
 }
 
 /// Describes an operation: `read 7 (client 3, 1.204 ms to 2.710 ms)`, or

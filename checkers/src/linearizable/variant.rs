@@ -22,8 +22,7 @@
 
 use crate::final_phase;
 use crate::history::{
-    EventType, EventView, History, ORIGINAL_INDEX, ORIGINAL_PROCESS, ORIGINAL_TIME, OpIndex,
-    OpView, Process,
+    EventType, EventView, History, ORIGINAL_INDEX, ORIGINAL_TIME, OpIndex, OpView, Process,
 };
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -193,10 +192,9 @@ pub(super) fn crash(op: OpView<'_>) -> Option<(u64, u32)> {
 fn first_events(history: &History) -> BTreeMap<u64, u32> {
     let mut first: BTreeMap<u64, u32> = BTreeMap::new();
     for op in history.ops() {
-        let Process::Client(process) = op.process() else { continue };
         // A process that the reader of a file invented continues nobody.
-        let own = op.invoke.field(ORIGINAL_PROCESS).and_then(Value::as_int);
-        first.entry(own.map_or(process, i64::cast_unsigned)).or_insert(op.invoke.index.0);
+        let Process::Client(process) = op.original_process() else { continue };
+        first.entry(process).or_insert(op.invoke.index.0);
     }
     first
 }

@@ -7,7 +7,7 @@ use super::input::Input;
 use super::run::{self as plans, Output, RunOptions};
 use super::{Format, usage_error};
 use crate::checking::compare::{Comparison, column::Column, page, service::Service, text};
-use crate::checking::{Deadline, load};
+use crate::checking::{Deadline, checks_only_success, load};
 use crate::plan::catalog::{self, TargetChoice};
 use crate::plan::{Plan, duration, script::Script};
 use crate::run::{FinishedRun, Run, machine, results::StoredVerdict};
@@ -347,7 +347,8 @@ fn carry_out(args: &Args, run: Run, name: Option<&str>) -> Result<(FinishedRun, 
     done.leftovers = Leftovers::default();
     let (source, deadline) = (done.folder.display().to_string(), Deadline::after(args.timeout));
     let column = Column::within(name.unwrap_or("").into(), source, done.history.clone(), deadline);
-    let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);
+    let own = if checks_only_success(&done.plan) { Valid::Unknown } else { done.verdict.valid };
+    let consistent = column.satisfies_strongest().unwrap_or(own);
     // Recorded operations do not retry a preparation that fails, such as the `open` of a bank.
     let is_untested = !done.workload.is_prepared(done.history.events());
     // Recorded clients are idle wherever they waited for the first target, which hides anomalies.

@@ -8,7 +8,8 @@ use crate::run::{Run, machine, results};
 use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
-use quorate_checkers::{checker::STATS, verdict::Verdict};
+use quorate_checkers::checker::{BANK, STATS};
+use quorate_checkers::verdict::{Valid, Verdict};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -44,6 +45,10 @@ pub fn main(args: &Args) -> Result<ExitCode> {
                 reports
                     .retain(|_, it| !matches!(it.why.as_deref(), Some(NO_OPERATIONS | NO_WRITES)));
                 reports.remove(STATS.name);
+                // It may lack the operation that opens the accounts of a bank.
+                if !done.workload.is_prepared(done.history.events()) {
+                    reports.retain(|name, it| name != BANK.name || it.valid != Valid::Unknown);
+                }
                 done.verdict = Verdict { notes: done.verdict.notes, ..Verdict::merge(reports) };
             }
             let name = path.display().to_string();

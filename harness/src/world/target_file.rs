@@ -305,8 +305,10 @@ async fn run_first_operation(
             },
             Err(failure) => {
                 if matches!(failure, CommandError::Timeout(_)) {
-                    // The next process gets more time to start.
-                    first_operation.limit = deployment.file().ready_max().max(FIRST_MAX);
+                    // Each process gets twice the time, so the earlier ones may use up the limit.
+                    let (file, set) = (deployment.file(), deployment.file().ready_timeout);
+                    first_operation.limit =
+                        set.map_or(file.ready_max(), |it| 2 * it).max(FIRST_MAX);
                 }
                 let is_missing = matches!(failure, CommandError::Exited(_))
                     && shell::reports_missing(&with_log(deployment, ""));

@@ -423,6 +423,15 @@ fn a_target_that_never_opens_its_bank_does_not_decide_the_load_of_the_next() {
 }
 
 #[test]
+fn answers_that_were_not_checked_do_not_count_as_consistent() {
+    let text = simulate(
+        "raft-kv:isolation=read-committed -w bank -r 200 -t 3 --seed 1 --nemesis partition \
+         --nemesis-interval 500ms",
+    );
+    assert!(text.contains("P?/E?"), "{text}");
+}
+
+#[test]
 fn clients_that_wait_at_the_first_target_hide_no_stale_reads_of_the_next() {
     let text = simulate(
         "raft-kv,raft-kv:bug=stale-read -n 3 -r 150 -t 8 --seed 1 --nemesis partition \

@@ -270,6 +270,22 @@ fn a_shrunk_plan_passes_if_its_only_transaction_is_refused() {
 }
 
 #[test]
+fn a_shrunk_plan_passes_if_its_bank_is_never_opened() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    run("sim raft-kv -w bank --nemesis none -t 1s --seed 1");
+    let plan = file(bench.path(), "results", "plan.json");
+    let mut plan: Value = serde_json::from_slice(&plan).unwrap();
+    let read = json!({"at_ns": 1_000_000, "thread": 0, "f": "read", "value": null, "at": ["n1"]});
+    plan["script"] = json!({"operations": [read]});
+    for (is_shrunk, code) in [(false, 2), (true, 0)] {
+        plan["is_shrunk"] = json!(is_shrunk);
+        fs::write(bench.path().join("kept.json"), plan.to_string()).unwrap();
+        expect(&run("regress kept.json"), code);
+    }
+}
+
+#[test]
 fn a_simulation_that_fails_fast_ends_at_the_same_event() {
     let bench = tempfile::tempdir().unwrap();
     let history = |options: &str| {
