@@ -16,8 +16,7 @@ pub fn check(history: &History) -> CheckerReport {
     if has_rows(history.initial()) {
         findings.undecided(|| "the groups must be empty at first".to_owned());
     }
-    let ops = || history.ops().map(|op| OpView { outcome: op.counted_outcome(), ..op });
-    let inserts = || ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
+    let inserts = || history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
     let (read, last_reads) = reads(history, &mut findings);
     let mut unexplained = read.clone();
     let mut groups: BTreeMap<Group<'_>, Vec<OpView<'_>>> = BTreeMap::new();
@@ -36,7 +35,8 @@ pub fn check(history: &History) -> CheckerReport {
     for op in inserts().filter(is_zero) {
         unexplained.remove(&(op.key(), op.input()));
     }
-    let granted: Vec<_> = inserts().filter(is_granted).filter_map(|op| op.output()).collect();
+    let granted = inserts().filter(|op| is_granted(op) && !op.returned_error());
+    let granted: Vec<_> = granted.filter_map(|op| op.output()).collect();
     let statuses = BTreeSet::from_iter(&granted);
     let are_ids = statuses.len() == granted.len() && granted.iter().all(|it| it.as_int() > Some(0));
     let are_counts =
@@ -51,7 +51,7 @@ pub fn check(history: &History) -> CheckerReport {
         // Statuses that vary may be refusals, unless they are counts or generated ids.
         let is_clear = |op: &OpView<'_>| match op.output() {
             None | Some(Value::Bool(true)) => true,
-            _ if is_zero(op) => false,
+            _ if is_zero(op) || op.returned_error() => false,
             Some(result) if result == op.input() || success(op) == Some(true) => true,
             Some(it) if short.contains(key) || refusals.contains(it) => false,
             _ if returns_rows => false,
