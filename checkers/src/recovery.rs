@@ -95,10 +95,8 @@ pub fn check(history: &History) -> CheckerReport {
     details.insert("final_phase".into(), begun.is_some().into());
     details.insert("unserved".into(), unanswered.len().into());
     details.insert("nodes_died".into(), dead.len().into());
-    let anomalies: Vec<Anomaly> = unanswered_anomaly(history, &unanswered)
-        .into_iter()
-        .chain(dead.iter().copied().map(death))
-        .collect();
+    let mut anomalies = Vec::from_iter(unanswered_anomaly(history, &unanswered));
+    anomalies.extend(dead.iter().copied().map(death));
     let valid = match (unanswered.is_empty(), dead.is_empty() && in_doubt.is_empty()) {
         (false, _) => Valid::False,
         (true, false) => Valid::Unknown,

@@ -55,11 +55,8 @@ pub fn check(history: &History) -> CheckerReport {
     let (total, by_f) = count(history);
     // Clients of logs crash on purpose, which never succeeds.
     let is_untested = |f: &str| f != "crash" && by_f.get(f).is_some_and(|counts| counts.ok == 0);
-    let never: Vec<String> = by_f
-        .iter()
-        .filter(|(f, _)| is_untested(f.as_str()))
-        .map(|(f, counts)| format!("`{f}` (of {})", counts.count))
-        .collect();
+    let untested = by_f.iter().filter(|(f, _)| is_untested(f.as_str()));
+    let never: Vec<String> = untested.map(|(f, all)| format!("`{f}` (of {})", all.count)).collect();
     let why = match never.as_slice() {
         [] if total.count == 0 => Some("the history has no operations".to_string()),
         [] => None,

@@ -99,10 +99,8 @@ impl Verdict {
     pub fn merge(reports: impl IntoIterator<Item = (String, CheckerReport)>) -> Verdict {
         let checkers: BTreeMap<String, CheckerReport> = reports.into_iter().collect();
         let valid = checkers.values().map(|report| report.valid).fold(Valid::True, Valid::and);
-        let why = checkers
-            .values()
-            .filter(|report| report.valid == valid && valid != Valid::True)
-            .find_map(|report| report.why.clone());
+        let mut worst = checkers.values().filter(|it| it.valid == valid && valid != Valid::True);
+        let why = worst.find_map(|report| report.why.clone());
         let anomalies: Vec<Anomaly> =
             checkers.values().flat_map(|report| report.anomalies.iter().cloned()).collect();
         let kinds: BTreeSet<_> = anomalies.iter().map(|anomaly| anomaly.kind.clone()).collect();

@@ -213,11 +213,8 @@ fn promote(rows: &mut [Row]) {
     if !crashed {
         return;
     }
-    let mut open: Vec<(KeyId, ValueId)> = rows
-        .iter()
-        .filter(|row| row.outcome == Outcome::Ok)
-        .filter_map(|row| Some((row.key, row.read?)))
-        .collect();
+    let done = rows.iter().filter(|row| row.outcome == Outcome::Ok);
+    let mut open: Vec<_> = done.filter_map(|row| Some((row.key, row.read?))).collect();
     while let Some(seen) = open.pop() {
         let writers = writers.remove(&seen).unwrap_or_default();
         for at in &writers {

@@ -309,10 +309,8 @@ fn is_released_by_others(history: &History) -> bool {
 /// multi-register. Transactions with `r`, `w` and `append` are left to the transactional
 /// checkers.
 fn uses_long_names(history: &History) -> bool {
-    let mut names = history
-        .ops()
-        .flat_map(|op| op.input().as_list().unwrap_or_default())
-        .map(|access| access.as_list().and_then(|access| access.first()).and_then(Value::as_str));
+    let accesses = history.ops().flat_map(|op| op.input().as_list().unwrap_or_default());
+    let mut names = accesses.map(|access| access.as_list()?.first()?.as_str());
     let first = names.next();
     let is_long = |name: Option<&str>| matches!(name, Some("read" | "write"));
     first.is_some_and(is_long) && names.all(is_long)

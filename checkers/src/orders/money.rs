@@ -53,11 +53,8 @@ pub(super) fn unexplained_read(facts: &OrderHistory<'_>) -> Option<String> {
         let audit = facts.audits.get(service)?;
         let had: &BTreeSet<_> = amounts.entry((service, account)).or_insert_with(|| {
             let entries = audit.entries.get(account).into_iter().flatten();
-            entries
-                .filter(|it| it.has_amounts())
-                .map(|it| it.after)
-                .chain([audit.initial])
-                .collect()
+            let after = entries.filter(|it| it.has_amounts()).map(|it| it.after);
+            after.chain([audit.initial]).collect()
         });
         let (f, at) = (op.f(), op.invoke.index);
         let why = || format!("the ledger of {account} never had the {f} {amount} of event {at}");
@@ -149,10 +146,8 @@ fn by_book(facts: &OrderHistory<'_>, audit: &Audit<'_>, kind: &AccountKind) -> V
         let Some(taken) = taken else { continue };
         let left = audit.accounts.get(account).copied().unwrap_or(audit.initial);
         let entries = audit.entries.get(account).into_iter().flatten();
-        let held: i128 = entries
-            .filter(|it| is_open(facts, &facts.orders[it.order]))
-            .map(|it| -i128::from(it.change))
-            .sum();
+        let holds = entries.filter(|it| is_open(facts, &facts.orders[it.order]));
+        let held: i128 = holds.map(|it| -i128::from(it.change)).sum();
         if i128::from(audit.initial) != i128::from(left) + taken + held {
             let open = if held == 0 { String::new() } else { format!(" and others {held}") };
             let explanation = format!(

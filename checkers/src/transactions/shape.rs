@@ -67,10 +67,8 @@ pub(super) fn initial_is_list(history: &History) -> Result<(), String> {
 /// Fails if an initial element of the lists repeats, so that reads do not show where it came from.
 fn distinct_initial_elements(table: &Table) -> Result<(), String> {
     let initial: BTreeSet<&Value> = table.initial_list().iter().collect();
-    let repeats = |op: &MicroOp| match op.action {
-        Action::Append(element) => initial.contains(table.value(element)),
-        _ => false,
-    };
+    let is_initial = |element| initial.contains(table.value(element));
+    let repeats = |op: &MicroOp| matches!(op.action, Action::Append(it) if is_initial(it));
     if initial.len() < table.initial_list().len()
         || !initial.is_empty() && table.all_ops().iter().any(repeats)
     {

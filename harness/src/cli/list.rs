@@ -172,10 +172,9 @@ fn print(title: &str, rows: &[Value]) {
             outln!(" {}", style.bold(&format!("{}:", text(row, "kind"))));
         }
         outln!("  {:width$}  {}", text(row, "name"), text(row, "description"));
-        let extras: Vec<String> = ["target", "anomaly", "needs", "workloads", "api"]
-            .iter()
-            .filter_map(|field| shown(&row[*field]).map(|value| format!("{field}: {value}")))
-            .collect();
+        let extra = |field: &str| shown(&row[field]).map(|value| format!("{field}: {value}"));
+        let fields = ["target", "anomaly", "needs", "workloads", "api"];
+        let extras: Vec<String> = fields.into_iter().filter_map(extra).collect();
         if !extras.is_empty() {
             outln!("  {:width$}  {}", "", style.dim(&extras.join("; ")));
         }

@@ -61,11 +61,9 @@ fn pairs(links: &[LinkTraffic]) -> Vec<(&str, &str)> {
             links.iter().filter(|l| (&*l.from, &*l.to) == (a, b) || (&*l.from, &*l.to) == (b, a));
         ours.flat_map(|link| &link.counts).any(|[_, stopped]| *stopped > 0)
     };
-    let mut pairs: Vec<(&str, &str)> = links
-        .iter()
-        .map(|link| (link.from.as_str(), link.to.as_str()))
-        .filter(|(from, to)| (from.len(), *from) < (to.len(), *to))
-        .collect();
+    let ends = links.iter().map(|link| (link.from.as_str(), link.to.as_str()));
+    let mut pairs: Vec<(&str, &str)> =
+        ends.filter(|(a, b)| (a.len(), *a) < (b.len(), *b)).collect();
     if pairs.len() > PAIRS_MAX {
         pairs.sort_by_key(|(a, b)| !stopped(a, b));
         pairs.truncate(PAIRS_MAX);

@@ -137,11 +137,9 @@ pub(super) fn label_with_node(op: &OpView<'_>) -> String {
 pub(super) fn extent(shown: &[OpView<'_>], marks: &[EventView<'_>]) -> (u64, u64) {
     let ended = |op: &&OpView<'_>| op.outcome != EventType::Info && op.complete.is_some();
     let any_ended = shown.iter().any(|op| ended(&op));
-    let times = shown
-        .iter()
-        .filter(|op| !any_ended || ended(op))
-        .flat_map(|op| [start(op), end(op).unwrap_or(start(op))])
-        .chain(marks.iter().map(|event| event.time().0));
+    let ops = shown.iter().filter(|op| !any_ended || ended(op));
+    let times = ops.flat_map(|op| [start(op), end(op).unwrap_or(start(op))]);
+    let times = times.chain(marks.iter().map(|event| event.time().0));
     let (begin, end) = times.fold((u64::MAX, 0), |(low, high), t| (low.min(t), high.max(t)));
     (begin.min(end), end)
 }

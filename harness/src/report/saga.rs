@@ -227,10 +227,8 @@ impl Lifelines {
     /// services.
     fn of(sagas: &[Saga<'_>]) -> Lifelines {
         let all = || sagas.iter().flat_map(|saga| &saga.events);
-        let orchestrator: BTreeSet<&str> = all()
-            .filter(|line| line.how != EventKind::Step)
-            .filter_map(|l| l.node.as_deref())
-            .collect();
+        let calls = all().filter(|line| line.how != EventKind::Step);
+        let orchestrator: BTreeSet<&str> = calls.filter_map(|line| line.node.as_deref()).collect();
         let mut names = vec!["clients".to_owned()];
         let mut of_node = BTreeMap::new();
         for node in orchestrator {
@@ -241,10 +239,8 @@ impl Lifelines {
             names.push("orders".to_owned());
         }
         let orders = (1, names.len() - 1);
-        let others: BTreeSet<(Option<&str>, &str)> = all()
-            .filter(|line| line.how == EventKind::Step && line.who != "orders")
-            .map(|line| (line.node.as_deref(), line.who.as_str()))
-            .collect();
+        let steps = all().filter(|line| line.how == EventKind::Step && line.who != "orders");
+        let others: BTreeSet<_> = steps.map(|it| (it.node.as_deref(), it.who.as_str())).collect();
         for (node, who) in others {
             let node = node.unwrap_or_default();
             let key = if node.is_empty() { who } else { node };

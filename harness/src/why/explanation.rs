@@ -222,10 +222,8 @@ impl Jump {
         let others = others.map(|count| format!("and {}", text::count(count, "other event")));
         let doubt =
             (!self.is_confirmed).then(|| "uncertain: other seeds did not confirm it".into());
-        let idle = self
-            .events
-            .is_empty()
-            .then(|| "time passes, and no operation or fault intervenes".into());
+        let is_idle = self.events.is_empty();
+        let idle = is_idle.then(|| "time passes, and no operation or fault intervenes".into());
         self.events.iter().map(|event| event.text.clone()).chain(idle).chain(others).chain(doubt)
     }
 }

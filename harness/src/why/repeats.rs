@@ -189,10 +189,8 @@ impl RecordedRun {
         let times = moments.times.map(|time| self.begin.saturating_add(time));
         let nearest = |end: usize| {
             let name = &moments.names.as_ref()?[end];
-            let done = self
-                .history
-                .ops()
-                .filter(|op| op.outcome == EventType::Ok && op.f().as_str() == name);
+            let named = self.history.ops().filter(|op| op.f().as_str() == name);
+            let done = named.filter(|op| op.outcome == EventType::Ok);
             done.min_by_key(|op| op.invoke.time().0.abs_diff(times[end]))
         };
         self.factors(times, nearest(0).zip(nearest(1)).map(<[_; 2]>::from))
@@ -244,11 +242,8 @@ impl RecordedRun {
         let others = windows::during(&self.windows, window.begin, window.begin).into_iter();
         let others = others.filter(|other| other.kind != *kind);
         let others = others.map(|other| format!("{kind} during {}", other.kind));
-        targets
-            .map(|target| format!("{kind} of {target}"))
-            .chain(others)
-            .chain([kind.clone()])
-            .collect()
+        let targets = targets.map(|target| format!("{kind} of {target}"));
+        targets.chain(others).chain([kind.clone()]).collect()
     }
 
     /// Returns the nodes that a fault hit. A partition hits those that cannot hear the leader or a

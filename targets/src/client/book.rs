@@ -16,11 +16,8 @@ pub struct Server {
 impl Server {
     /// Parses a URL, which may contain a path and a query.
     fn at(url: &str) -> Server {
-        let (root, query) = match url.split_once('?') {
-            Some((root, query)) => (root, format!("?{query}")),
-            None => (url, String::new()),
-        };
-        Server { root: root.trim_end_matches('/').to_owned(), query }
+        let (root, query) = url.split_at(url.find('?').unwrap_or(url.len()));
+        Server { root: root.trim_end_matches('/').to_owned(), query: query.to_owned() }
     }
 
     /// Returns whether a URL has the scheme, the host and the port of this server.

@@ -152,11 +152,10 @@ impl<M: StateMachine> Invariants<M> {
                 let detail = format!("slot {slot} has two values in ballot {ballot}");
                 self.violation.get_or_insert(("one value per ballot", detail));
             }
-            self.violation = self
-                .violation
-                .take()
-                .or_else(|| history.contradiction())
-                .or_else(|| history.count_votes(ballot, quorum));
+            if self.violation.is_none() {
+                self.violation =
+                    history.contradiction().or_else(|| history.count_votes(ballot, quorum));
+            }
         }
     }
 

@@ -74,10 +74,8 @@ impl LeaderState {
 
     /// Returns how many followers have answered since the last call.
     pub(super) fn take_responsive(&mut self) -> usize {
-        self.peers
-            .values_mut()
-            .filter_map(|p| std::mem::take(&mut p.responsive).then_some(()))
-            .count()
+        let answers = self.peers.values_mut().map(|peer| std::mem::take(&mut peer.responsive));
+        answers.filter(|has_answered| *has_answered).count()
     }
 }
 

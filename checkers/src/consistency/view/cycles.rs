@@ -9,19 +9,14 @@
 use super::View;
 use crate::consistency::derived::Contradiction;
 use crate::graph::topological;
+use crate::grouped::distinct;
 use crate::transactions::registers::Node;
 
 /// Returns a cycle among the demands of a view.
 pub(super) fn among(view: &View<'_, '_, '_>) -> Option<Contradiction> {
-    let mut entries: Vec<(usize, Node)> = Vec::with_capacity(2 * view.demands.len());
-    for demand in &view.demands {
-        let (from, to) = (view.entry(demand.from), view.entry(demand.to));
-        if from == to {
-            entries.extend([(from, demand.from), (to, demand.to)]);
-        }
-    }
-    entries.sort_unstable();
-    entries.dedup();
+    let entry = |node: Node| (view.entry(node), node);
+    let ends = view.demands.iter().map(|demand| [entry(demand.from), entry(demand.to)]);
+    let entries = distinct(ends.filter(|[from, to]| from.0 == to.0).flatten().collect());
     let mut groups = entries.chunk_by(|a, b| a.0 == b.0);
     groups.find_map(|group| {
         let nodes: Vec<Node> = group.iter().map(|(_, node)| *node).collect();

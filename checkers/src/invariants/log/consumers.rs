@@ -233,11 +233,9 @@ fn has_unclear_names(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> b
     let is_used = |name: &Value| steps.known_key(name).is_some_and(|key| used.contains(&key));
     let is_number = |name: &Value| final_phase::key_text(name).parse::<i64>().is_ok();
     let has_log = names.clone().any(is_used);
-    let may_be_offset = keys
-        .as_items()
-        .unwrap_or_default()
-        .iter()
-        .any(|it| !is_used(it) && (is_number(it) || it.as_str() == Some("latest")));
+    let is_offset = |name: &Value| is_number(name) || name.as_str() == Some("latest");
+    let may_be_offset =
+        keys.as_items().into_iter().flatten().any(|it| !is_used(it) && is_offset(it));
     if may_be_offset || !has_log && names.clone().any(is_number) {
         return !used.is_empty() && !used.iter().any(|key| is_number(&steps.keys[*key as usize]));
     }

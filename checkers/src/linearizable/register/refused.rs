@@ -27,13 +27,11 @@ pub(super) fn decide(
     calls: &[RegisterCall],
     zones: &[(ValueId, Zone)],
 ) -> Option<Result<(), Conflict>> {
-    let mut refused: Vec<(ValueId, u32)> = (0u32..)
-        .zip(calls)
-        .filter_map(|(index, call)| match call.action {
-            Action::Refused(old) => Some((old, index)),
-            _ => None,
-        })
-        .collect();
+    let refused = (0u32..).zip(calls).filter_map(|(index, call)| match call.action {
+        Action::Refused(old) => Some((old, index)),
+        _ => None,
+    });
+    let mut refused: Vec<(ValueId, u32)> = refused.collect();
     if refused.is_empty() {
         return Some(Ok(()));
     }
@@ -214,10 +212,9 @@ impl Schedule {
         let Action::Refused(old) = call.action else { return true };
         let from = self.lifetimes.partition_point(|lifetime| lifetime.begins < call.invoke);
         // The value before that one is present when the call begins.
-        self.lifetimes[from.saturating_sub(1)..]
-            .iter()
-            .take_while(|lifetime| lifetime.begins < call.complete)
-            .any(|lifetime| value_of[lifetime.value as usize] != old)
+        let later = self.lifetimes[from.saturating_sub(1)..].iter();
+        let mut during = later.take_while(|lifetime| lifetime.begins < call.complete);
+        during.any(|lifetime| value_of[lifetime.value as usize] != old)
     }
 
     /// Computes the earliest times. Returns false if some call would be too late.

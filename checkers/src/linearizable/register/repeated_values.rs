@@ -228,21 +228,18 @@ fn part<'a>(register: &RegisterCalls<'a>, segment: &Segment) -> RegisterCalls<'a
             values.len() as ValueId - 1
         })
     };
-    let calls = segment
-        .calls
-        .iter()
-        .map(|index| {
-            let call = register.calls[*index as usize];
-            let action = match call.action {
-                Action::Read(value) => Action::Read(name(value)),
-                Action::Write(value) => Action::Write(name(value)),
-                Action::Cas(old, new) => Action::Cas(name(old), name(new)),
-                Action::Refused(value) => Action::Refused(name(value)),
-                Action::Contradiction(value) => Action::Contradiction(name(value)),
-            };
-            RegisterCall { action, ..call }
-        })
-        .collect();
+    let rename = |index: &u32| {
+        let call = register.calls[*index as usize];
+        let action = match call.action {
+            Action::Read(value) => Action::Read(name(value)),
+            Action::Write(value) => Action::Write(name(value)),
+            Action::Cas(old, new) => Action::Cas(name(old), name(new)),
+            Action::Refused(value) => Action::Refused(name(value)),
+            Action::Contradiction(value) => Action::Contradiction(name(value)),
+        };
+        RegisterCall { action, ..call }
+    };
+    let calls = segment.calls.iter().map(rename).collect();
     RegisterCalls { calls, values }
 }
 

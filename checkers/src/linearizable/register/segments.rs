@@ -111,11 +111,8 @@ fn stretches(calls: &[RegisterCall]) -> Vec<Stretch> {
 /// Returns the call that makes the value at the end of a stretch certain.
 fn pivot(calls: &[RegisterCall], members: &[u32], crashed: bool) -> Option<u32> {
     let call = |index: &u32| &calls[*index as usize];
-    let mut ends: Vec<(u32, u32)> = members
-        .iter()
-        .filter(|index| installs(call(index).action).is_some())
-        .map(|index| (call(index).complete, *index))
-        .collect();
+    let writes = members.iter().filter(|index| installs(call(index).action).is_some());
+    let mut ends: Vec<(u32, u32)> = writes.map(|index| (call(index).complete, *index)).collect();
     ends.sort_unstable();
     let last_install = |but: u32| ends.iter().rev().find(|(_, index)| *index != but);
     let pivot = *members.iter().rev().find(|index| {

@@ -132,10 +132,8 @@ impl ReadsFrom<'_> {
 
     /// Describes what `reader` saw of a key written by `writer`, such as `x = 5`.
     pub fn saw(&self, reader: Node, writer: Node, key: u32) -> String {
-        let read = self
-            .reads(reader)
-            .iter()
-            .find(|read| read.key == key && self.sources(read).contains(&writer));
+        let mut of_key = self.reads(reader).iter().filter(|read| read.key == key);
+        let read = of_key.find(|read| self.sources(read).contains(&writer));
         let value = read.map(|read| self.table.all_ops()[read.op as usize].action);
         match value {
             Some(action) if self.lists.is_some() => {

@@ -64,11 +64,9 @@ impl Kind for Partition {
             fewer
         });
         let links = |grudge: &Grudge| -> usize { grudge.values().map(Vec::len).sum() };
-        isolating
-            .chain(fewer)
-            .filter(|simpler| !simpler.is_empty() && links(simpler) < links(grudge))
-            .map(|simpler| Partition { shape: "shrunk".into(), cut: Cut::Grudge(simpler) })
-            .collect()
+        let is_simpler = |other: &Grudge| !other.is_empty() && links(other) < links(grudge);
+        let simpler = isolating.chain(fewer).filter(is_simpler);
+        simpler.map(|it| Partition { shape: "shrunk".into(), cut: Cut::Grudge(it) }).collect()
     }
 
     fn fit(&mut self, size: u16) -> bool {

@@ -101,11 +101,8 @@ impl Inner {
             output::write_folder(&file.folder, file.embedded)?;
         }
         let commands = members.iter().map(|node| file.commands(node.0));
-        let commands: Vec<_> = commands
-            .flat_map(|it| [it.start, it.client])
-            .flatten()
-            .map(|it| fill(&it, &options))
-            .collect();
+        let templates = commands.flat_map(|it| [it.start, it.client]).flatten();
+        let commands: Vec<_> = templates.map(|it| fill(&it, &options)).collect();
         let paths = commands.iter().flat_map(|it| words(it)).map(|word| file.folder.join(word));
         Ok(Inner {
             scripts: paths.filter(|path| path.is_file()).collect(),

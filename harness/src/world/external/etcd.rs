@@ -152,11 +152,10 @@ impl Client {
                 self.gateway.write(self.puts(&key, &element_key(&key, &element), &element)).await?;
                 Ok(store::Response::Done { token: None })
             }
-            store::Op::Remove { key, element, .. } => self
-                .gateway
-                .delete(&element_key(&key, &element), None)
-                .await
-                .map(store::Response::removed),
+            store::Op::Remove { key, element, .. } => {
+                let deleted = self.gateway.delete(&element_key(&key, &element), None).await;
+                deleted.map(store::Response::removed)
+            }
             store::Op::Elements { key, .. } => {
                 // "0" is the character after "/".
                 let (first, end) = (format!("{key}/"), format!("{key}0"));
