@@ -46,6 +46,9 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
 }
 
+const ROWS: &str = "Changes returned rows with one item, and the history may be right if these are \
+                    statuses. Record a refusal as `fail`, and a result without its row";
+
 /// Returns the histories in which some results mean something else, each with the reason.
 pub fn other_results(history: &History) -> Vec<(History, String)> {
     let refused = history.with_refused_adds().into_iter().chain(history.with_refusals_open());
@@ -65,6 +68,10 @@ pub fn other_results(history: &History) -> Vec<(History, String)> {
     let all_deleted = [history].into_iter().chain(results.iter().map(|it| &it.0));
     results.extend(all_deleted.filter_map(deleted).collect::<Vec<_>>());
     results.extend(history.without_confirmations().map(|it| (it, CREATED.to_owned())));
+    if let Some(plain) = history.without_rows() {
+        let others = other_results(&plain);
+        results.extend([(plain, ROWS.to_owned())].into_iter().chain(others));
+    }
     results
 }
 

@@ -4,7 +4,7 @@
 //! "unknown". (Jepsen's checker of the same name calls such a run invalid.)
 
 use crate::final_phase::key_text;
-use crate::history::{EventType, History};
+use crate::history::{EventType, History, OpView};
 use crate::verdict::{CheckerReport, Valid};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -64,9 +64,10 @@ pub fn check(history: &History) -> CheckerReport {
             let error = first_error(history, is_untested);
             let error =
                 error.map_or_else(String::new, |error| format!("; the first error: {error}"));
+            let is_compared = |op: OpView<'_>| op.error_label() == Some("precondition-failed");
             let hint = match by_f.get("cas") {
                 Some(Counts { ok: 0, count: CAS_ATTEMPTS_MIN.., .. })
-                    if never.len() == 1 && !error.contains("precondition") =>
+                    if never.len() == 1 && !history.ops().any(is_compared) =>
                 {
                     ". If there is no compare-and-set, `quorate run` takes --workload-opt cas=0"
                 }

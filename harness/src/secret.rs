@@ -72,7 +72,8 @@ pub fn mask(output: &str) -> String {
     passwords.retain(|password| password.len() >= MASKED_MIN);
     // In JSON, Python also escapes all but ASCII, and Go the characters of HTML.
     let escapes: [fn(char) -> bool; 3] = [|_| false, |c| !c.is_ascii(), |c| "<>&".contains(c)];
-    passwords.extend(passwords.clone().iter().flat_map(|it| escapes.map(|more| in_json(it, more))));
+    let forms = passwords.iter().flat_map(|it| escapes.map(|more| in_json(it, more)));
+    let mut passwords = Vec::from_iter(BTreeSet::from_iter(forms.chain(passwords.clone())));
     // The longest first, because one may contain another.
     passwords.sort_by_key(String::len);
     passwords.iter().rfold(output.to_owned(), |output, password| output.replace(password, MARK))
@@ -200,7 +201,7 @@ pub(crate) fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase().replace('-', "_");
     // A flag such as `--no-password` has no value.
     let is_switch = name.starts_with("__no_") || name.starts_with("__skip_");
-    !is_switch && NAMES.split(' ').any(|end| name.ends_with(end))
+    name == "pass" || !is_switch && NAMES.split(' ').any(|end| name.ends_with(end))
 }
 
 /// Finds the password of the URL whose `://` ends at `begin`. People do not always escape their
@@ -232,7 +233,7 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     let length = port.is_none_or(|(port, _)| !is_port(port)).then_some(first.len() + more(host)?);
     let is_database = DATABASES.iter().any(|it| text[before.len()..].starts_with(it));
     let value = rest.find('?').and_then(|query| Some(query + rest[query..].find('=')?));
-    let last = rest[..value.unwrap_or(rest.len())].split([',', ' ']).next()?.rfind('@');
+    let last = rest[..value.unwrap_or(rest.len())].split(' ').next()?.rfind('@');
     let begin = begin + user.len() + 1;
     Some(begin..begin + length.max(last.filter(|_| is_database))?)
 }
@@ -348,6 +349,7 @@ mod tests {
                 "SECRET_KEY=a DB_PASS=b db --pass c bypass=1",
                 "SECRET_KEY=* DB_PASS=* db --pass * bypass=1",
             ),
+            ("mysql://u:12/a,b@h/x pass=c", "mysql://u:*@h/x pass=*"),
             ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),
         ] {
             let shown = hide(text);

@@ -131,7 +131,10 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
         _ => return false,
     };
     let status = status(returned);
-    matches!(status.as_str(), "false" | "f") || counts && status == "0"
+    // A count may end a tag such as `UPDATE 0`, and `RETURNING` gives no row.
+    let is_zero =
+        status == "0" || status.ends_with(" 0") || sent.f.as_str() == "cas" && status == "[]";
+    matches!(status.as_str(), "false" | "f") || counts && is_zero
 }
 
 /// Returns the text of a result, or of the only column of a row, in lower case.
@@ -203,6 +206,9 @@ mod tests {
         ("g2", "insert", "0", "[0]", Ok("0")),
         ("queue", "enqueue", "1", "[false]", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
+        ("register", "cas", "[1,2]", "[]", Err("must be `fail`")),
+        ("register", "cas", "[1,2]", r#""UPDATE 0""#, Err("must be `fail`")),
+        ("g2", "insert", "1", r#""INSERT 0 1""#, Ok("1")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"{"[applied]":false,"v":3}"#, Err("must be `fail`")),
         ("lock", "acquire", "1", r#"{"error":"busy"}"#, Err("must be `fail`")),

@@ -117,7 +117,11 @@ impl History {
         // If the results differ, some may be refusals, as those of `SETNX` are. One that is like
         // the value may be what the object already held, unless it counts a single row.
         let results: BTreeSet<_> = inits().filter_map(|op| op.output()).collect();
-        let is_status = |it: &Value| it.kind() != value.kind() || *it == Value::Int(1);
+        let is_status = |it: &Value| match it.as_items() {
+            Some([only]) => only.is_success(),
+            Some(items) => items.is_empty() && value.as_items().is_none(),
+            None => it.kind() != value.kind() || *it == Value::Int(1),
+        };
         let is_usual = |it: &Value| {
             results.len() == 1 && is_status(it) && *it != false.into() && !it.has_error()
         };

@@ -37,18 +37,19 @@ fn nulls<'a>(op: &OpView<'a>, name: &'a str) -> impl Iterator<Item = (usize, &'a
     })
 }
 
-/// Returns the result of an add, or its only item.
-fn status<'a>(op: &OpView<'a>) -> Option<&'a Value> {
-    op.output().map(|it| match it.as_list() {
-        Some([only]) if it != op.input() => only,
-        _ => it,
-    })
+/// Returns the names of the fields of a value that looks like an error; `false` has none.
+fn error_form(value: &Value) -> Option<BTreeSet<&Value>> {
+    if let Some([first, ..]) = value.as_list() {
+        return error_form(first);
+    }
+    let fields = value.as_map().unwrap_or_default().iter().map(|it| &it.0);
+    (value.has_error() || *value == false.into()).then(|| fields.collect())
 }
 
 impl History {
     /// Returns a history in which the updates that returned `null` have an unknown outcome, and one
     /// of them. That needs others with a status or a sum, as after a `SET NX` of Redis. Changes
-    /// that returned an error are always among them, as are reads unless it was stored.
+    /// that returned an error are always among them, as are reads if no value looks like one.
     pub fn with_refusals_open(&self) -> Option<(History, OpView<'_>)> {
         let adds = |op: &OpView<'_>| ADDS.contains(&op.verb());
         // A delete has no argument, and nothing to refuse.
@@ -68,20 +69,12 @@ impl History {
             parts.filter(move |it| !sets(&op) || **it != false.into())
         });
         let stored = stored.chain(self.initial_items().flat_map(Value::items_or_self));
-        let stored = LazyCell::new(|| stored.collect::<BTreeSet<_>>());
-        // The adds of a counter may return negative sums.
-        let is_counter = LazyCell::new(|| {
-            self.ops()
-                .all(|op| op.verb() != "read" || op.output().and_then(Value::as_items).is_none())
-        });
+        let forms = LazyCell::new(|| stored.filter_map(error_form).collect::<BTreeSet<_>>());
         let is_open = |op: &OpView<'_>| match op.output() {
             Some(result) if ASKS.contains(&op.verb()) => {
-                let mut parts = result.items_or_self().iter().take(1).chain([result]);
-                result.has_error() && !parts.any(|it| stored.contains(it))
+                result.has_error() && error_form(result).is_some_and(|it| !forms.contains(&it))
             }
-            Some(result @ Value::Int(..0)) if adds(op) || op.verb() == "remove" => {
-                result != op.input() && (op.verb() != "add" || !*is_counter)
-            }
+            Some(result @ Value::Int(..0)) if op.verb() == "remove" => result != op.input(),
             Some(Value::Null) if adds(op) || sets(op) => {
                 names.contains(op.f()) || op.verb() == "cas" && !names.is_empty()
             }
@@ -119,6 +112,20 @@ impl History {
             Some((self.with_events(events.into_iter()), refused.next()?.0))
         };
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
+    }
+
+    /// Returns the history in which adds and removes return the only items of their rows, unless
+    /// some return other lists, as contents would be.
+    pub(crate) fn without_rows(&self) -> Option<History> {
+        let changes = self.ops().filter(|op| ADDS.contains(&op.verb()) || op.verb() == "remove");
+        let changes = changes.filter(|op| !op.input().is_null() && op.input().as_list().is_none());
+        let mut rows = changes.filter_map(|op| op.end().zip(op.output()?.as_list())).peekable();
+        let mut events = rows.peek().map(|_| self.events().to_vec())?;
+        for (end, row) in rows {
+            let [only] = row else { return None };
+            events[end.0 as usize].value = only.clone();
+        }
+        Some(self.with_events(events.into_iter()))
     }
 
     /// Returns the history without the first message of each watch from a named revision, if none
@@ -299,9 +306,9 @@ impl History {
         of_keys.chain([self.initial()]).flat_map(Value::items_or_self)
     }
 
-    /// Returns the adds that were recorded as `ok`, with their [statuses](status).
+    /// Returns the adds that were recorded as `ok`, with their results.
     fn adds(&self) -> impl Iterator<Item = (OpView<'_>, &Value)> {
-        self.ops().filter(self.is_add()).filter_map(|op| Some((op, status(&op)?)))
+        self.ops().filter(self.is_add()).filter_map(|op| Some((op, op.output()?)))
     }
 
     /// Returns the adds of a counter that return no sums, if their results are both 0 and 1.
@@ -334,14 +341,18 @@ impl History {
             && all().any(|(op, result)| result != op.input())
     }
 
-    /// Returns the adds with words such as `"full"`, if the results differ. A text with a digit is
-    /// an identifier, unless it repeats. A word means success if it is `ok`, or if an item was
-    /// found whose only add had it.
+    /// Returns the adds with words such as `"full"` or -1, if the results differ. A text with a
+    /// digit is an identifier, unless it repeats. A word means success if it is `ok`, or if an item
+    /// was found whose only add had it.
     fn unclear_words(&self, is_counter: bool) -> Vec<(OpView<'_>, &Value)> {
         let (are_codes, is_add) = (self.enqueues_return_codes(), self.is_add());
-        let texts = || {
-            self.adds().filter(|(op, it)| are_codes || it.as_str().is_some() && *it != op.input())
-        };
+        // The adds of a counter may return negative sums.
+        let has_sums =
+            is_counter || self.ops().all(|op| op.verb() == "add" || op.output().is_none());
+        let is_status =
+            |it: &Value| it.as_str().is_some() || !has_sums && matches!(it, Value::Int(..0));
+        let texts =
+            || self.adds().filter(|(op, it)| are_codes || is_status(it) && *it != op.input());
         let (mut counts, mut by_item) = (BTreeMap::new(), BTreeMap::new());
         for (_, text) in texts() {
             *counts.entry(text).or_insert(0) += 1;
@@ -368,7 +379,7 @@ impl History {
             by_item
                 .entry((op.key(), op.input()))
                 .and_modify(|it| *it = None)
-                .or_insert(status(&op));
+                .or_insert(op.output());
         }
         // An initial or a written item may be found although its add was refused.
         let old = self.items_without_adds();

@@ -82,7 +82,7 @@ impl<'a> Section<'a> {
     fn words(&self) -> String {
         let [begin, end] = self.span().map(moment);
         let holder = self.acquire.process();
-        let successor = self.last.map(|op| op.process()).filter(|it| *it != holder);
+        let successor = self.last.map(|op| op.original_process()).filter(|it| *it != holder);
         let later = successor.map(|it| format!(" (continued by client {it})")).unwrap_or_default();
         format!("client {holder}{later} from {begin} to {end}")
     }
@@ -287,7 +287,10 @@ fn sections<'a>(
             }
             "write" => {
                 if let Some(section) = hold.and_then(|hold| open.get_mut(&hold)) {
-                    let outcome = if op.returned_error() { EventType::Fail } else { outcome(&op) };
+                    // A reading moves a write to another process if its result may be a refusal.
+                    let is_refused =
+                        op.returned_error() || op.process() != own.1 && op.end().is_some();
+                    let outcome = if is_refused { EventType::Fail } else { outcome(&op) };
                     section.write(OpView { outcome, ..op });
                 }
             }

@@ -257,8 +257,8 @@ fn has_codes<'a>(ops: impl Iterator<Item = OpView<'a>>) -> bool {
 /// argument, one constant, a fencing token, or an identifier.
 pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Option<String> {
     let has_input = |op: &OpView<'_>| lock_input(op).ok().flatten() == Some(MutexInput::Acquire);
-    let done: Vec<(&Value, OpView<'_>)> =
-        group.ops().filter(has_input).filter_map(|op| Some((op.output()?, op))).collect();
+    let done = group.ops().filter(|op| has_input(op) && !op.returned_error());
+    let done: Vec<(&Value, OpView<'_>)> = done.filter_map(|op| Some((op.output()?, op))).collect();
     let [(first, one), .., last] = done.as_slice() else { return None };
     let results = || done.iter().map(|(result, _)| *result);
     let distinct = results().collect::<BTreeSet<&Value>>().len();

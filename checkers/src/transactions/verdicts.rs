@@ -191,9 +191,11 @@ impl ModelVerdicts {
         stop: &Stop<'_>,
     ) -> Vec<Anomaly> {
         let mut against = Vec::new();
-        for (level, model) in
-            [(Level::ReadAtomic, Model::ReadAtomic), (Level::Causal, Model::CausalCerone)]
-        {
+        let levels = [(Level::ReadAtomic, Model::ReadAtomic), (Level::Causal, Model::CausalCerone)];
+        // What this level finds, those above find too.
+        let weakest = (Level::ReadCommitted, Model::MonotonicAtomicView);
+        let is_weak = requested.iter().any(|it| !it.implies(Model::ConsistentView));
+        for (level, model) in levels.into_iter().chain(is_weak.then_some(weakest)) {
             // A transaction missed a write of one in its past. Whichever of the two versions came
             // first, there is a cycle with at most one anti-dependency, which Adya's PL-2+ forbids.
             let broken = [model, Model::ConsistentView];

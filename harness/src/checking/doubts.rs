@@ -158,10 +158,12 @@ pub(super) fn doubt(
         remains = without_positions(&reading, &certain);
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in &mut verdict.anomalies {
-            // A second effect is wrong whichever attempts succeeded.
+            // A second effect is wrong whichever attempts succeeded, and any release ends a hold.
+            let matters =
+                |op: &OpView<'_>| op.verb() != "release" && has_other_outcome(&reading, op);
             let has_refusal = anomaly.kind != "duplicate-effect"
                 && reading.events().len() == history.events().len()
-                && history.ops_at(&anomaly.ops).iter().any(|op| has_other_outcome(&reading, op));
+                && history.ops_at(&anomaly.ops).iter().any(matters);
             anomaly.evidence.doubted |= has_refusal || !remaining.has(history, anomaly);
         }
         let is_unrelated = |it: &Anomaly| it.evidence.doubted && !remaining.blames(history, it);

@@ -101,13 +101,14 @@ pub(super) fn guess_objects(history: &History) -> Result<Request> {
 
 /// Operations that no consistency model covers: one that shows what the history is about, all that
 /// may occur with it, and their checker.
-static OWN_CHECKERS: [(&str, &[&str], &Checker); 9] = [
+static OWN_CHECKERS: [(&str, &[&str], &Checker); 10] = [
     ("broadcast", &["broadcast", "read"], &SET),
     ("drain", &invariants::QUEUE_OPERATIONS, &TOTAL_QUEUE),
     ("echo", &["echo"], &ECHO),
     ("effects", &["request", "effects"], &EXACTLY_ONCE),
     ("generate", &["generate"], &UNIQUE_IDS),
     ("range", &invariants::etcd::OPERATIONS, &ETCD),
+    ("redrive", &invariants::QUEUE_OPERATIONS, &TOTAL_QUEUE),
     ("remove", &["add", "remove", "read"], &SET),
     ("transfer", &["open", "transfer", "read"], &BANK),
     ("watch", &["put", "watch"], &WATCH),

@@ -84,7 +84,8 @@ fn by_checks(
         is_of_workload(it) || it.kind == "garbage-read" || it.checker == TIMESTAMPS.name
     };
     // A bank without a transfer would be taken for a register when the part is checked again.
-    let guessed = request.source.as_ref().and_then(|_| own_checker(&when_written(history)));
+    let guessed = own_checker(&when_written(history));
+    let guessed = guessed.filter(|it| request.source.is_some() || claims.guarantees.contains(it));
     let written = if declares_initial(verdict, initial) { when_written } else { History::clone };
     let fails = |part: &History| {
         let smaller = run_checkers(part, request, stop);

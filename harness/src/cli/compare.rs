@@ -7,7 +7,7 @@ use super::input::Input;
 use super::run::{self as plans, Output, RunOptions};
 use super::{Format, usage_error};
 use crate::checking::compare::{Comparison, column::Column, page, service::Service, text};
-use crate::checking::{Deadline, checks_only_success, load};
+use crate::checking::{Deadline, load};
 use crate::plan::catalog::{self, TargetChoice};
 use crate::plan::{Plan, duration, script::Script};
 use crate::run::{FinishedRun, Run, machine, results::StoredVerdict};
@@ -336,9 +336,9 @@ fn plan(own: &Configuration, mut all: RunOptions, sim: bool) -> Result<(Plan, Op
     Ok((plan, file))
 }
 
-/// Carries out a run and checks its models. Also returns whether it satisfies the strongest one, or
-/// passes the workload's own check if no model applies. If recorded operations may have tested too
-/// little, the target also runs its own load, and the worse run counts. Only named runs are shown.
+/// Carries out a run and checks its models. Also returns whether it satisfies the strongest one. If
+/// recorded operations may have tested too little, the target also runs its own load, and the worse
+/// run counts. Only named runs are shown.
 fn carry_out(args: &Args, run: Run, name: Option<&str>) -> Result<(FinishedRun, Column, Valid)> {
     ensure!(!interrupt::is_requested(), StartError::Interrupted);
     let file = run.subject.file().cloned();
@@ -347,7 +347,8 @@ fn carry_out(args: &Args, run: Run, name: Option<&str>) -> Result<(FinishedRun, 
     done.leftovers = Leftovers::default();
     let (source, deadline) = (done.folder.display().to_string(), Deadline::after(args.timeout));
     let column = Column::within(name.unwrap_or("").into(), source, done.history.clone(), deadline);
-    let own = if checks_only_success(&done.plan) { Valid::Unknown } else { done.verdict.valid };
+    // The workload's own check may allow stale reads, so it shows only a lack of consistency.
+    let own = done.verdict.valid.and(Valid::Unknown);
     let consistent = column.satisfies_strongest().unwrap_or(own);
     // Recorded operations do not retry a preparation that fails, such as the `open` of a bank.
     let is_untested = !done.workload.is_prepared(done.history.events());

@@ -278,7 +278,8 @@ impl SimulatedNetwork {
 
     /// Returns the recorded messages.
     pub(in crate::world) fn messages(&self) -> Vec<Message> {
-        self.lock().journal.messages.clone().into()
+        let masked = |it: &Message| Message { text: secret::mask(&it.text), ..it.clone() };
+        self.lock().journal.messages.iter().map(masked).collect()
     }
 }
 
