@@ -176,11 +176,8 @@ fn search(
             Some(anomaly(guarantee.name(), &sessions, cycles(&sessions).ok()?.first()?))
         },
     };
-    sources::search(
-        registers,
-        &criterion,
-        &serial::Options { steps: options.steps, stop: options.stop },
-    )
+    let limits = serial::Options { steps: options.steps, stop: options.stop };
+    sources::search(registers, &criterion, &limits)
 }
 
 /// Returns the cycles that violate a guarantee, and the number of keys with a violation.

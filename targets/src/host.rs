@@ -182,10 +182,8 @@ fn run(database: &Database, options: &HostOptions) -> Result<(), HostError> {
     if let Some(parent) = options.parent {
         process::exit_with_parent(parent)?;
     }
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(HostError::Process)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(HostError::Process)?;
     runtime.block_on(async {
         let sockets = Sockets::bind(options).await?;
         let host = Host::new(database, options, sockets)?;
@@ -268,13 +266,8 @@ impl Host {
         sockets: Sockets,
     ) -> Result<Self, HostError> {
         let config = options.config()?;
-        let (journal, records) = journal::open(
-            &options.data,
-            &options.target,
-            options.id,
-            options.disk,
-            database.record,
-        )?;
+        let HostOptions { data, target, id, disk, .. } = options;
+        let (journal, records) = journal::open(data, target, *id, *disk, database.record)?;
         let node = (database.boot)(config.clone(), records).map_err(HostError::Usage)?;
         let clock = SharedClock::default();
         let (sender, inbox) = mpsc::channel(INBOX_MAX);

@@ -107,11 +107,8 @@ impl Log {
     /// Converts a send or poll of a client to a request.
     fn step(&self, step: &Value, session: Session) -> log::Request {
         if let Some([_, key, value]) = step.as_list() {
-            return log::Request::Send {
-                key: key_text(key),
-                value: value.into(),
-                session: Some(session),
-            };
+            let (key, value) = (key_text(key), value.into());
+            return log::Request::Send { key, value, session: Some(session) };
         }
         let client = self.clients.get(&session.client);
         if let Some(Client { subscribed: true, seen, .. }) = client {

@@ -215,10 +215,8 @@ pub(super) fn write(output: &mut impl Write, history: &History) -> Result<(), Wr
     let unrepresentable =
         |at, why| WriteError::Unrepresentable { format: Format::JepsenLog, at, why };
     if jepsen_maps::seems_to_have_tuples(history) {
-        return Err(unrepresentable(
-            OpIndex(0),
-            "the values would be mistaken for tuples `[key value]`",
-        ));
+        let why = "the values would be mistaken for tuples `[key value]`";
+        return Err(unrepresentable(OpIndex(0), why));
     }
     check_order(history).map_err(|why| unrepresentable(OpIndex(0), why))?;
     let mut line = String::new();

@@ -217,10 +217,8 @@ impl<'t> ReadsFrom<'t> {
                     || write.map_or(ValueId::NIL, |it| part.unique_value(whole.value(it.value)));
                 let value = *values.entry((writer, key)).or_insert_with(new);
                 let key = part.key_id(whole.key(KeyId(key)));
-                part.push(
-                    key,
-                    if writer == node { Action::Write(value) } else { Action::Read(value) },
-                );
+                let action = if writer == node { Action::Write } else { Action::Read };
+                part.push(key, action(value));
             }
         }
         part

@@ -303,10 +303,8 @@ impl Search<'_, '_> {
                 registers.read_from(reader, writer, read.key) + &begin
             };
             let choices = picks.iter().map(choice).collect::<Vec<_>>().join(" and ");
-            texts.push(format!(
-                "Suppose that {choices}. {}.",
-                case.explanation.trim_end_matches('.')
-            ));
+            let consequence = case.explanation.trim_end_matches('.');
+            texts.push(format!("Suppose that {choices}. {consequence}."));
             if texts.len() <= 1 + CASES_MAX { &mut shown } else { &mut all }.extend(case.ops);
             checker = case.checker;
         }

@@ -139,11 +139,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         Format::Text => {
             let verb = if args.dry_run { "would delete" } else { "deleted" };
             let (freed, all) = (text::bytes(all - left), text::bytes(all));
-            outln!(
-                "{verb} {} of {}, {freed} of {all}",
-                deleted.len(),
-                text::count(runs.len(), "run")
-            );
+            let total = text::count(runs.len(), "run");
+            outln!("{verb} {} of {total}, {freed} of {all}", deleted.len());
         }
     }
     if failures > 0 {

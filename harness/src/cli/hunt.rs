@@ -239,13 +239,9 @@ fn check(args: &Args, fixed: &FixedParameters) -> Result<()> {
 
 fn so_far(tally: &Tally, runs: Option<u64>, begun: Instant) -> String {
     let of = runs.map_or_else(String::new, |runs| format!(" of {runs}"));
-    let seconds = begun.elapsed().as_secs_f64();
-    format!(
-        "{}{of} runs in {seconds:.0} s, {} failed, {:.0}x real time",
-        tally.runs,
-        tally.failures.len(),
-        tally.virtual_ns as f64 / 1e9 / seconds.max(1e-3),
-    )
+    let (seconds, failed) = (begun.elapsed().as_secs_f64(), tally.failures.len());
+    let speed = tally.virtual_ns as f64 / 1e9 / seconds.max(1e-3);
+    format!("{}{of} runs in {seconds:.0} s, {failed} failed, {speed:.0}x real time", tally.runs)
 }
 
 /// Writes a run folder for the first failure of each reason and shrinks it.
@@ -312,13 +308,11 @@ fn print(Findings { tally, took, incomplete }: &Findings, saved: &[SavedFailure]
         outln!("  no run began; allow more with --for or --seeds");
         return;
     }
-    outln!(
-        "  {}, {}, {:.0} virtual seconds ({:.0}x real time)",
-        text::count_plain(tally.operations as usize, "operation"),
-        text::count_plain(tally.events as usize, "simulator event"),
-        tally.virtual_ns as f64 / 1e9,
-        tally.virtual_ns as f64 / 1e9 / seconds.max(1e-3)
-    );
+    let operations = text::count_plain(tally.operations as usize, "operation");
+    let events = text::count_plain(tally.events as usize, "simulator event");
+    let simulated = tally.virtual_ns as f64 / 1e9;
+    let speed = simulated / seconds.max(1e-3);
+    outln!("  {operations}, {events}, {simulated:.0} virtual seconds ({speed:.0}x real time)");
     if incomplete.iter().any(|shard| *shard != Shard::WHOLE) {
         let listed: Vec<_> = incomplete.iter().take(LISTED_MAX).map(Shard::to_string).collect();
         let more = if incomplete.len() > LISTED_MAX { ", and more" } else { "" };

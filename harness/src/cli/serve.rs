@@ -36,11 +36,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         return Err(usage_error(format!("{}: no such folder", args.results.display())));
     }
     let address = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), args.port);
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build()
-        .context("cannot start the server's threads")?;
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
+    let runtime = runtime.context("cannot start the server's threads")?;
     interrupt::listen()?;
     runtime.block_on(async {
         let server = Server::bind(&args.results, address).await?;

@@ -229,10 +229,8 @@ fn describe(message: &Message) -> String {
 
 /// Returns the kind of request that a response belongs to. Other kinds are returned unchanged.
 pub(super) fn request_kind(kind: &str) -> &str {
-    ["-reply", "-response", "-ack", "-ok", "_ok"]
-        .iter()
-        .find_map(|ending| kind.strip_suffix(ending))
-        .unwrap_or(kind)
+    let endings = ["-reply", "-response", "-ack", "-ok", "_ok"];
+    endings.iter().find_map(|ending| kind.strip_suffix(ending)).unwrap_or(kind)
 }
 
 /// Returns the clients in the order of their first operations.

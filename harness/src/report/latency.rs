@@ -69,19 +69,17 @@ pub(super) fn raw(history: &History, windows: &[Window], end: u64) -> Markup {
         let y = scale.y(frame, done - ops::start(&op)) / CELL.1;
         cells[y as usize * COLUMNS + x as usize][ops::outcome(op.counted_outcome())] += 1;
     }
-    axis::plot(
-        &frames[last],
-        "Latency of every operation over time, logarithmic, coloured by outcome",
-        &html! {
-            @for (at, frame) in frames.iter().enumerate() {
-                (frame.bands(windows))
-                (axis::grid(&scale.levels(frame)))
-                (axis::heading(frame, &title(&panels, at)))
-            }
-            (frames[last].times())
-            (axis::stretched(&frames[last], &marks(&cells)))
-        },
-    )
+    let label = "Latency of every operation over time, logarithmic, coloured by outcome";
+    let body = html! {
+        @for (at, frame) in frames.iter().enumerate() {
+            (frame.bands(windows))
+            (axis::grid(&scale.levels(frame)))
+            (axis::heading(frame, &title(&panels, at)))
+        }
+        (frames[last].times())
+        (axis::stretched(&frames[last], &marks(&cells)))
+    };
+    axis::plot(&frames[last], label, &body)
 }
 
 /// Assigns a panel to each kind of operation, the most frequent first.

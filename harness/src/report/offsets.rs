@@ -135,12 +135,9 @@ fn panel(
     readers: &[Process],
     windows: &[Window],
 ) -> Markup {
-    let title = format!(
-        "{noun} {}: {}, read by {}",
-        text::label(&text::plain(key)),
-        text::count(log.count as usize, item),
-        text::count(log.read.len(), "client"),
-    );
+    let items = text::count(log.count as usize, item);
+    let clients = text::count(log.read.len(), "client");
+    let title = format!("{noun} {}: {items}, read by {clients}", text::label(&text::plain(key)));
     let top = log.end.max(1);
     let y = |offset: i64| frame.bottom() - offset as f64 / top as f64 * frame.height;
     let line = |reach: &Reach| {

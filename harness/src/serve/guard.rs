@@ -84,10 +84,8 @@ impl Guard {
 /// Refuses requests that are not allowed, and adds the headers to all responses.
 pub(super) async fn check(State(guard): State<Guard>, request: Request, next: Next) -> Response {
     let mut response = if !guard.allows(request.method(), request.headers()) {
-        problem(
-            StatusCode::FORBIDDEN,
-            "Request refused: it was sent to a host name that is not this server's.",
-        )
+        let what = "Request refused: it was sent to a host name that is not this server's.";
+        problem(StatusCode::FORBIDDEN, what)
     } else if guard.has_cookie(request.headers()) || request.uri().path().starts_with("/assets/") {
         next.run(request).await
     } else {

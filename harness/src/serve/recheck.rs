@@ -17,10 +17,8 @@ pub(super) async fn check(state: State, UrlPath(path): UrlPath<String>) -> Respo
         return problem(StatusCode::NOT_FOUND, "No such run in the results folder.");
     };
     if File::open(&folder).is_ok_and(|it| matches!(it.try_lock(), Err(TryLockError::WouldBlock))) {
-        return problem(
-            StatusCode::CONFLICT,
-            "The run is in progress; check it when it has ended.",
-        );
+        let what = "The run is in progress; check it when it has ended.";
+        return problem(StatusCode::CONFLICT, what);
     }
     let row = Redirect::to(&format!("/#{}", crate::text::url(path.trim_end_matches('/'))));
     checked(&state, move || check_again(&folder).map(|()| row.into_response())).await

@@ -25,17 +25,13 @@ static LAST_JOB: Mutex<Option<Job>> = Mutex::new(None);
 /// Starts to listen for interrupts.
 pub fn listen() -> Result<()> {
     if STARTED.set(()).is_ok() {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_io()
-            .build()
-            .context("cannot listen for signals")?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
+        let runtime = runtime.context("cannot listen for signals")?;
         let mut signals = {
             let _inside = runtime.enter();
-            [SignalKind::interrupt(), SignalKind::terminate()]
-                .map(signal)
-                .into_iter()
-                .chain((!ignores_hangup()).then(|| signal(SignalKind::hangup())))
-                .collect::<std::io::Result<Vec<Signal>>>()?
+            let always = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
+            let hangup = (!ignores_hangup()).then(|| signal(SignalKind::hangup()));
+            always.into_iter().chain(hangup).collect::<std::io::Result<Vec<Signal>>>()?
         };
         std::thread::Builder::new()
             .name("quorate-signals".into())

@@ -129,14 +129,9 @@ fn print_counts(history: &History, plan: Option<&Plan>, style: Style) {
     let share = |count: u64, name: &str| {
         format!("{count} {name} ({:.1} %)", 100.0 * count as f64 / total.max(1) as f64)
     };
-    outln!(
-        "  {}  {}{rate}: {}, {}, {}",
-        style.dim("load   "),
-        text::count_plain(total, "operation"),
-        share(counts.ok, "ok"),
-        share(counts.fail, "fail"),
-        share(counts.info, "info")
-    );
+    let operations = text::count_plain(total, "operation");
+    let shares = [share(counts.ok, "ok"), share(counts.fail, "fail"), share(counts.info, "info")];
+    outln!("  {}  {operations}{rate}: {}", style.dim("load   "), shares.join(", "));
     let windows = certain_faults(history);
     if !windows.is_empty() {
         // One fault is enough for a verdict, so show which of the planned kinds never happened.

@@ -158,11 +158,8 @@ impl StateMachine for OrderBook {
                 ..Snapshot::default()
             }),
             _ => {
-                return Self::error(
-                    entry,
-                    true,
-                    "the orders service does not support this request",
-                );
+                let why = "the orders service does not support this request";
+                return Self::error(entry, true, why);
             }
         })
     }

@@ -135,10 +135,8 @@ impl Invariants {
     fn check_decision(&mut self, id: NodeId, entry: &Entry, node: &SagaOrders) -> Checked {
         let Entry { order, step, account, outcome, .. } = entry;
         if !self.decided.entry(id).or_default().insert((order.clone(), *step)) {
-            return Err((
-                "one effect per key",
-                format!("the step {step} of order {order} was decided twice"),
-            ));
+            let detail = format!("the step {step} of order {order} was decided twice");
+            return Err(("one effect per key", detail));
         }
         if let Outcome::Refused(why) = outcome {
             match (step, why.as_str()) {

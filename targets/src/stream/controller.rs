@@ -231,10 +231,8 @@ impl StateMachine for ControllerState {
                 if before.version == *version {
                     let epoch = before.epoch + u64::from(before.leader != *leader);
                     let (version, in_sync) = (version + 1, in_sync.clone());
-                    self.partitions.insert(
-                        *partition,
-                        PartitionState { version, epoch, leader: *leader, in_sync },
-                    );
+                    let changed = PartitionState { version, epoch, leader: *leader, in_sync };
+                    self.partitions.insert(*partition, changed);
                 }
             }
             ControllerCommand::Join { member, node } => self.group.join(*member, *node),

@@ -276,11 +276,8 @@ fn mark(
             " This counts only the operations since the value was {value}, as {words} shows: all \
              earlier writes with a known outcome had ended before it began."
         );
-        anomaly.explanation = anomaly
-            .explanation
-            .replace("the initial value", "an earlier value")
-            .replace("at the start,", "at that point,")
-            + &text;
+        let reworded = anomaly.explanation.replace("the initial value", "an earlier value");
+        anomaly.explanation = reworded.replace("at the start,", "at that point,") + &text;
     }
     let segment = json!({
         "first": span.first,

@@ -204,10 +204,8 @@ impl<'a> Clusters<'a> {
             if took_effect && let Action::Cas(old, _) = self.calls[installer as usize].action {
                 let next = &mut self.clusters[old as usize].next;
                 if *next != NONE {
-                    return Err(Conflict::ReplacedTwice(
-                        installer.min(*next),
-                        installer.max(*next),
-                    ));
+                    let (first, second) = (installer.min(*next), installer.max(*next));
+                    return Err(Conflict::ReplacedTwice(first, second));
                 }
                 *next = installer;
             }

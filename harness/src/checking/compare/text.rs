@@ -107,15 +107,9 @@ fn print_service(name: &str, service: &Service, style: Style) {
         let windows = outage.windows_ms.iter();
         let windows: Vec<String> =
             windows.map(|(begin, end)| format!("{begin:.0} to {end:.0} ms")).collect();
-        outln!(
-            "  {:20}  no answer from {} ({} {}, {:.0} to {:.0} ms)",
-            "unavailable",
-            windows.join(", "),
-            outage.fault,
-            outage.on,
-            outage.begin_ms,
-            outage.end_ms,
-        );
+        let (begin, end) = (outage.begin_ms, outage.end_ms);
+        let fault = format!("{} {}, {begin:.0} to {end:.0} ms", outage.fault, outage.on);
+        outln!("  {:20}  no answer from {} ({fault})", "unavailable", windows.join(", "));
     }
 }
 

@@ -275,10 +275,8 @@ fn aim_faults(plan: &mut Plan, file: Option<&TargetFile>, args: &RunOptions) -> 
     });
     match (args.nemesis_aim, has_leader) {
         (FaultAim::Leader, _) if plan.is_leaderless() => {
-            return Err(usage_error(format!(
-                "--nemesis-aim leader: {} has no leader",
-                plan.target
-            )));
+            let why = format!("--nemesis-aim leader: {} has no leader", plan.target);
+            return Err(usage_error(why));
         }
         (FaultAim::Any, true) => {}
         (FaultAim::Leader, true) => nemesis::aim_at_leaders(&mut plan.schedule),

@@ -134,14 +134,8 @@ impl Client {
     async fn publish(&self, queue: &str, value: &Value) -> Result<Response, CallError> {
         let options = BasicPublishOptions { mandatory: true, ..BasicPublishOptions::default() };
         let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
-        let payload = value.to_string();
-        let sent = self.channel.basic_publish(
-            "".into(),
-            queue.into(),
-            options,
-            payload.as_bytes(),
-            properties,
-        );
+        let (exchange, key, payload) = ("".into(), queue.into(), value.to_string().into_bytes());
+        let sent = self.channel.basic_publish(exchange, key, options, &payload, properties);
         match sent.await?.await? {
             Confirmation::Ack(None) => Ok(Response::Done),
             Confirmation::Ack(Some(_)) => Err(CallError::Refused("no such queue".into())),

@@ -220,11 +220,8 @@ impl Agent {
         let mut command = tokio::process::Command::from(shell.supervised(script, &flags)?);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = Supervised(command.process_group(0).spawn()?);
-        let (Some(pid), Some(out), Some(errors)) =
-            (process.0.id(), process.0.stdout.take(), process.0.stderr.take())
-        else {
-            bail!("the command has no pipes");
-        };
+        let pipes = process.0.stdout.take().zip(process.0.stderr.take());
+        let (pid, (out, errors)) = process.0.id().zip(pipes).context("the command has no pipes")?;
         self.commands.borrow_mut().insert(call, Pid::from_raw(pid.cast_signed()));
         let _running = scopeguard::guard((), |()| _ = self.commands.borrow_mut().remove(&call));
         let send = |reply: fn(Bytes) -> Reply| {

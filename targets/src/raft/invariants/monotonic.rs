@@ -9,10 +9,8 @@ pub(super) fn check(step: &Step<'_>) -> Result<(), String> {
         return Err(format!("the term of {id} decreases from {} to {}", before.term, node.term));
     }
     if node.commit < before.commit {
-        return Err(format!(
-            "the commit index of {id} decreases from {} to {}",
-            before.commit, node.commit
-        ));
+        let (old, new) = (before.commit, node.commit);
+        return Err(format!("the commit index of {id} decreases from {old} to {new}"));
     }
     if step.applied > node.commit {
         return Err(format!(

@@ -58,10 +58,8 @@ impl Image {
     }
 
     fn mount(&self) -> Result<()> {
-        run(Command::new("mount")
-            .args(["-o", "loop,noatime"])
-            .arg(path(&self.file))
-            .arg(&self.folder))
+        let image = path(&self.file);
+        run(Command::new("mount").args(["-o", "loop,noatime", &image]).arg(&self.folder))
     }
 
     fn unmount(&self) -> Result<()> {
