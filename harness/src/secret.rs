@@ -79,7 +79,7 @@ pub fn mask(output: &str) -> String {
     passwords.iter().rfold(output.to_owned(), |output, password| output.replace(password, MARK))
 }
 
-/// Returns a password as it stands in a JSON string, in which `more` characters are escaped.
+/// Returns a password as it appears in a JSON string, in which `more` characters are escaped.
 fn in_json(password: &str, more: fn(char) -> bool) -> String {
     let escape = |c: char| match c {
         '"' | '\\' => format!("\\{c}"),
@@ -263,7 +263,8 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         at = end;
         let name = &text[begin..end];
         // The shell's folder is often followed by a colon: `docker run -v $PWD:/data`.
-        if !is_secret(name) || text[..end].ends_with("$PWD") {
+        let is_prose = name.eq_ignore_ascii_case("pass") && text[end..].starts_with(':');
+        if !is_secret(name) || is_prose || text[..end].ends_with("$PWD") {
             continue;
         }
         let rest = text[end..].trim_start_matches("\\\"").trim_start_matches(['"', '\'']);
@@ -362,6 +363,7 @@ mod tests {
             "redis://:{password}@{ip}:1",
             "# a password is not needed",
             "--password-file x",
+            "# First pass: read every key.",
             "use_api_key = false",
             "PATH=$PWD:$PATH docker run -v \"$PWD\":/data",
             "psql --no-password -h db",

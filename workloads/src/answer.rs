@@ -131,9 +131,9 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
         _ => return false,
     };
     let status = status(returned);
-    // A count may end a tag such as `UPDATE 0`, and `RETURNING` gives no row.
-    let is_zero =
-        status == "0" || status.ends_with(" 0") || sent.f.as_str() == "cas" && status == "[]";
+    // PostgreSQL has the count in a tag, and its `RETURNING` gives no row.
+    let is_zero = ["0", "update 0", "delete 0", "insert 0 0"].contains(&status.as_str())
+        || sent.f.as_str() == "cas" && status == "[]";
     matches!(status.as_str(), "false" | "f") || counts && is_zero
 }
 
@@ -190,7 +190,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 53] = [
+    const ANSWERS: [Row; 57] = [
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),
@@ -209,6 +209,7 @@ mod tests {
         ("register", "cas", "[1,2]", "[]", Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#""UPDATE 0""#, Err("must be `fail`")),
         ("g2", "insert", "1", r#""INSERT 0 1""#, Ok("1")),
+        ("set", "remove", "1", r#""Changed: 1  Warnings: 0""#, Ok("1")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"{"[applied]":false,"v":3}"#, Err("must be `fail`")),
         ("lock", "acquire", "1", r#"{"error":"busy"}"#, Err("must be `fail`")),

@@ -57,7 +57,7 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
     }
     // The list before or after an append may show a violation.
     let adds_status = appends.keys().any(|(_, element)| element.is_success());
-    let is_list = |op: &OpView<'_>| match op.output().and_then(Value::as_list) {
+    let is_list = |op: &OpView<'_>| match op.output().and_then(Value::as_items) {
         Some([only]) => adds_status || !only.is_success(),
         other => other.is_some_and(|it| !it.is_empty()),
     };

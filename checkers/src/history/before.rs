@@ -118,7 +118,9 @@ impl History {
         // the value may be what the object already held, unless it counts a single row.
         let results: BTreeSet<_> = inits().filter_map(|op| op.output()).collect();
         let is_status = |it: &Value| match it.as_items() {
-            Some([only]) => only.is_success(),
+            Some([only]) => {
+                only.is_success() || *only == Value::Int(1) && value.as_items().is_none()
+            }
             Some(items) => items.is_empty() && value.as_items().is_none(),
             None => it.kind() != value.kind() || *it == Value::Int(1),
         };

@@ -1,7 +1,7 @@
 //! Results that may mean something else: statuses of adds that were refused although they were
 //! recorded as `ok`, default values that mean a missing key, and deletes that found nothing.
 
-use super::{ADDS, ASKS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
+use super::{ADDS, ASKS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process, TAKES};
 use crate::linearizable::{Returns, last_pieces, refusal, returns, strip_any, success};
 use crate::transactions::steps;
 use crate::value::Value;
@@ -21,7 +21,8 @@ fn reopen(events: &mut [Event], op: &OpView<'_>, unused: Process) {
     let end = &mut events[end.0 as usize];
     (end.process, end.kind) = (unused, EventType::Info);
     if ASKS.contains(&op.verb()) {
-        end.value = op.input().clone();
+        // The argument of a take would count as a message that it got.
+        end.value = if TAKES.contains(&op.verb()) { Value::Null } else { op.input().clone() };
     }
 }
 
@@ -66,7 +67,7 @@ impl History {
         // A register that holds `false`, or has it later in a list, does not return `[false, …]`.
         let stored = self.ops().filter(|op| !ASKS.contains(&op.verb())).flat_map(|op| {
             let parts = op.written().items_or_self().iter().chain([op.written()]);
-            parts.filter(move |it| !sets(&op) || **it != false.into())
+            parts.filter(move |it| **it != false.into() || !sets(&op) && *it == op.written())
         });
         let stored = stored.chain(self.initial_items().flat_map(Value::items_or_self));
         let forms = LazyCell::new(|| stored.filter_map(error_form).collect::<BTreeSet<_>>());
@@ -117,13 +118,16 @@ impl History {
     /// Returns the history in which adds and removes return the only items of their rows, unless
     /// some return other lists, as contents would be.
     pub(crate) fn without_rows(&self) -> Option<History> {
-        let changes = self.ops().filter(|op| ADDS.contains(&op.verb()) || op.verb() == "remove");
-        let changes = changes.filter(|op| !op.input().is_null() && op.input().as_list().is_none());
+        let removes =
+            |op: &OpView<'_>| matches!(op.verb(), "remove" | "delete") && !op.input().is_null();
+        let changes = self.ops().filter(|op| ADDS.contains(&op.verb()) || removes(op));
+        let changes = changes.filter(|op| op.output() != Some(op.input()) && !op.returned_error());
         let mut rows = changes.filter_map(|op| op.end().zip(op.output()?.as_list())).peekable();
         let mut events = rows.peek().map(|_| self.events().to_vec())?;
         for (end, row) in rows {
             let [only] = row else { return None };
-            events[end.0 as usize].value = only.clone();
+            // A list may be the only step of a transaction.
+            events[end.0 as usize].value = only.as_list().is_none().then(|| only.clone())?;
         }
         Some(self.with_events(events.into_iter()))
     }
@@ -347,8 +351,10 @@ impl History {
     fn unclear_words(&self, is_counter: bool) -> Vec<(OpView<'_>, &Value)> {
         let (are_codes, is_add) = (self.enqueues_return_codes(), self.is_add());
         // The adds of a counter may return negative sums.
-        let has_sums =
-            is_counter || self.ops().all(|op| op.verb() == "add" || op.output().is_none());
+        let subtracts = |op: OpView<'_>| op.f().as_str().starts_with("dec");
+        let has_sums = is_counter
+            || self.ops().any(subtracts)
+            || self.ops().all(|op| op.verb() == "add" || op.output().is_none());
         let is_status =
             |it: &Value| it.as_str().is_some() || !has_sums && matches!(it, Value::Int(..0));
         let texts =

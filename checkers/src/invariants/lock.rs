@@ -228,11 +228,11 @@ fn check_reads(group: &KeyGroup<'_>, findings: &mut Findings) {
 fn shared_values(history: &History) -> BTreeSet<(Option<&Value>, &Value)> {
     let (mut ends, mut owners, mut shared) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
     for op in history.ops() {
-        ends.insert((op.key(), op.process()), op.complete.unwrap_or(op.invoke).index);
+        ends.insert((op.key(), op.original_process()), op.complete.unwrap_or(op.invoke).index);
     }
     for op in history.ops().filter(|op| op.f().as_str() == "acquire") {
-        if let Some(other) = owners.insert((op.key(), op.input()), op.process())
-            && other != op.process()
+        if let Some(other) = owners.insert((op.key(), op.input()), op.original_process())
+            && other != op.original_process()
             && ends[&(op.key(), other)] > op.invoke.index
         {
             shared.insert((op.key(), op.input()));
@@ -275,7 +275,7 @@ fn sections<'a>(
         match op.f().as_str() {
             "acquire" => {
                 tried.insert(own);
-                if is_granted(&op) {
+                if is_granted(&op) && !(op.returned_error() && open.contains_key(&own)) {
                     done.entry(lock).or_default().extend(open.insert(own, Section::new(op)));
                 }
                 if !op.input().is_null() && !shared.contains(&(lock, op.input())) {

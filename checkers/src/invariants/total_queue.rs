@@ -268,7 +268,8 @@ impl<'a> Queue<'a> {
             sent.kind() != value.kind() && (value.as_int().is_none() || sent.as_str().is_some())
         };
         is_nothing(value)
-            || (value.as_int().is_none() || !self.sent.is_empty())
+            || !value.has_error()
+                && (value.as_int().is_none() || !self.sent.is_empty())
                 && self.sent.iter().all(|(_, op)| differs(op.input()))
     }
 

@@ -266,13 +266,14 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
     let holds = |op: OpView<'_>| op.outcome == EventType::Info && !one.precedes(&op);
     let may_be_refused = group.ops().filter(has_input).any(holds)
         && have_two_answers(group, MutexInput::Acquire, shared);
-    // If nobody releases the lock, every acquire may have timed out. A name may be the holder's.
+    // If none of these clients releases, every acquire was perhaps refused. A name may be a holder's.
+    let tried: BTreeSet<_> = done.iter().map(|(_, op)| op.process()).collect();
     let is_constant = distinct == 1
         && !may_be_refused
         && group.ops().filter(has_input).all(|op| first.as_str().is_none() || op.input() != *first)
         && (matches!(first, Value::Null | Value::Int(0))
             || first.is_ok()
-            || group.ops().any(|op| op.verb() == "release"));
+            || group.ops().any(|op| op.verb() == "release" && tried.contains(&op.process())));
     let is_token = |(at, result): (usize, &Value)| {
         matches!((at, result), (0, Value::Int(0)) | (_, Value::Int(1..) | Value::BigInt(_)))
     };

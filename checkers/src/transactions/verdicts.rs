@@ -198,7 +198,11 @@ impl ModelVerdicts {
         for (level, model) in levels.into_iter().chain(is_weak.then_some(weakest)) {
             // A transaction missed a write of one in its past. Whichever of the two versions came
             // first, there is a cycle with at most one anti-dependency, which Adya's PL-2+ forbids.
-            let broken = [model, Model::ConsistentView];
+            // If it first saw and then missed, so does PL-2L.
+            let broken = [
+                model,
+                if level == weakest.0 { Model::MonotonicView } else { Model::ConsistentView },
+            ];
             let is_open = |it: &Model| {
                 self.of(*it) == Valid::Unknown && broken.iter().any(|weaker| it.implies(*weaker))
             };

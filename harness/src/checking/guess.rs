@@ -85,7 +85,7 @@ pub(super) fn guess_objects(history: &History) -> Result<Request> {
     // Inserts alone would be a valid priority queue, whatever they are about, as in `g2`.
     let only_inserts = history.ops().all(|op| op.verb() == "insert");
     if names.is_empty() || is_wrong || only_inserts || linearizable::has_rows(history) {
-        let init = ". An `init` must succeed first, with the same result for each key";
+        let init = ". An `init` must succeed first, and return its argument or null";
         let init = if history.names().contains("init") { init } else { "" };
         let example = if only_inserts { ", such as g2" } else { init };
         return Err(usage_error(format!(

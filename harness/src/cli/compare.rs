@@ -347,9 +347,8 @@ fn carry_out(args: &Args, run: Run, name: Option<&str>) -> Result<(FinishedRun, 
     done.leftovers = Leftovers::default();
     let (source, deadline) = (done.folder.display().to_string(), Deadline::after(args.timeout));
     let column = Column::within(name.unwrap_or("").into(), source, done.history.clone(), deadline);
-    // The workload's own check may allow stale reads, so it shows only a lack of consistency.
-    let own = done.verdict.valid.and(Valid::Unknown);
-    let consistent = column.satisfies_strongest().unwrap_or(own);
+    // The workload's own check does not count: it may allow stale reads, or fail for other reasons.
+    let consistent = column.satisfies_strongest().unwrap_or(Valid::Unknown);
     // Recorded operations do not retry a preparation that fails, such as the `open` of a bank.
     let is_untested = !done.workload.is_prepared(done.history.events());
     // Recorded clients are idle wherever they waited for the first target, which hides anomalies.

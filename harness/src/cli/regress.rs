@@ -2,13 +2,13 @@
 
 use super::run::{Output, Tally, resolve_again};
 use super::usage_error;
-use crate::checking::{NO_OPERATIONS, run::NO_WRITES};
+use crate::checking::{NO_OPERATIONS, Request, run::NO_WRITES};
 use crate::plan::command::quote;
 use crate::run::{Run, machine, results};
 use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
-use quorate_checkers::checker::{BANK, STATS};
+use quorate_checkers::checker::STATS;
 use quorate_checkers::verdict::{Valid, Verdict};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -45,9 +45,10 @@ pub fn main(args: &Args) -> Result<ExitCode> {
                 reports
                     .retain(|_, it| !matches!(it.why.as_deref(), Some(NO_OPERATIONS | NO_WRITES)));
                 reports.remove(STATS.name);
-                // It may lack the operation that opens the accounts of a bank.
-                if !done.workload.is_prepared(done.history.events()) {
-                    reports.retain(|name, it| name != BANK.name || it.valid != Valid::Unknown);
+                // The checkers of workloads also say so if they had nothing to check.
+                for own in Request::of_plan(&done.plan).iter().flat_map(|it| &it.claims.guarantees)
+                {
+                    reports.retain(|name, it| name != own.name || it.valid != Valid::Unknown);
                 }
                 done.verdict = Verdict { notes: done.verdict.notes, ..Verdict::merge(reports) };
             }

@@ -270,18 +270,20 @@ fn a_shrunk_plan_passes_if_its_only_transaction_is_refused() {
 }
 
 #[test]
-fn a_shrunk_plan_passes_if_its_bank_is_never_opened() {
+fn a_shrunk_plan_passes_if_its_checker_has_nothing_to_check() {
     let bench = tempfile::tempdir().unwrap();
     let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
-    run("sim raft-kv -w bank --nemesis none -t 1s --seed 1");
-    let plan = file(bench.path(), "results", "plan.json");
-    let mut plan: Value = serde_json::from_slice(&plan).unwrap();
-    let read = json!({"at_ns": 1_000_000, "thread": 0, "f": "read", "value": null, "at": ["n1"]});
-    plan["script"] = json!({"operations": [read]});
-    for (is_shrunk, code) in [(false, 2), (true, 0)] {
-        plan["is_shrunk"] = json!(is_shrunk);
-        fs::write(bench.path().join("kept.json"), plan.to_string()).unwrap();
-        expect(&run("regress kept.json"), code);
+    for (target, f) in [("raft-kv -w bank", "read"), ("queue", "dequeue")] {
+        run(&format!("sim {target} --nemesis none -t 1s --seed 1"));
+        let plan = file(bench.path(), "results", "plan.json");
+        let mut plan: Value = serde_json::from_slice(&plan).unwrap();
+        let read = json!({"at_ns": 1_000_000, "thread": 0, "f": f, "value": null, "at": ["n1"]});
+        plan["script"] = json!({"operations": [read]});
+        for (is_shrunk, code) in [(false, 2), (true, 0)] {
+            plan["is_shrunk"] = json!(is_shrunk);
+            fs::write(bench.path().join("kept.json"), plan.to_string()).unwrap();
+            expect(&run("regress kept.json"), code);
+        }
     }
 }
 

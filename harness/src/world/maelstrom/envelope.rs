@@ -112,11 +112,13 @@ impl Envelope {
         let pairs = self.body.as_map().unwrap_or_default().iter();
         let pairs = pairs.filter_map(|(name, value)| Some((name.as_str()?, value)));
         let mut shown = pairs.filter(|(name, _)| !HIDDEN.contains(name)).enumerate();
-        truncated(BYTES_MAX, |out| {
+        // A password must be masked before it is cut.
+        let head = truncated(3 * BYTES_MAX, |out| {
             shown.try_for_each(|(at, (name, value))| {
                 write!(out, "{}{name}: {value}", if at == 0 { "" } else { ", " })
             })
-        })
+        });
+        truncated(BYTES_MAX, |out| out.write_str(&crate::secret::mask(&head)))
     }
 }
 

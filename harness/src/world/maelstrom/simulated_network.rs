@@ -278,8 +278,7 @@ impl SimulatedNetwork {
 
     /// Returns the recorded messages.
     pub(in crate::world) fn messages(&self) -> Vec<Message> {
-        let masked = |it: &Message| Message { text: secret::mask(&it.text), ..it.clone() };
-        self.lock().journal.messages.iter().map(masked).collect()
+        self.lock().journal.messages.clone().into()
     }
 }
 
