@@ -73,7 +73,8 @@ pub fn mask(output: &str) -> String {
     // In JSON, Python also escapes all but ASCII, and Go the characters of HTML.
     let escapes: [fn(char) -> bool; 3] = [|_| false, |c| !c.is_ascii(), |c| "<>&".contains(c)];
     let forms = passwords.iter().flat_map(|it| escapes.map(|more| in_json(it, more)));
-    let mut passwords = Vec::from_iter(BTreeSet::from_iter(forms.chain(passwords.clone())));
+    let forms: BTreeSet<String> = forms.chain(passwords.clone()).collect();
+    let mut passwords = Vec::from_iter(forms);
     // The longest first, because one may contain another.
     passwords.sort_by_key(String::len);
     passwords.iter().rfold(output.to_owned(), |output, password| output.replace(password, MARK))
@@ -83,9 +84,12 @@ pub fn mask(output: &str) -> String {
 fn in_json(password: &str, more: fn(char) -> bool) -> String {
     let escape = |c: char| match c {
         '"' | '\\' => format!("\\{c}"),
-        _ if more(c) => {
-            c.encode_utf16(&mut [0; 2]).iter().map(|it| format!("\\u{it:04x}")).collect()
-        }
+        _ if more(c) => c
+            .encode_utf16(&mut [0; 2])
+            .iter()
+            .map(|it| format!("\\u{it:04x}"))
+            .collect::<Vec<_>>()
+            .concat(),
         _ => c.into(),
     };
     password.chars().map(escape).collect()

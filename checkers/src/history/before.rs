@@ -7,7 +7,7 @@
 mod attempts;
 mod contents;
 
-use super::{Event, EventType, History, OpIndex, OpView, Process, TAKES};
+use super::{ASKS, Event, EventType, History, OpIndex, OpView, Process, TAKES};
 use crate::FxSet;
 use crate::final_phase::{MAIN_PHASE, nemesis_events};
 use crate::invariants::feed::is_feed;
@@ -104,6 +104,22 @@ impl History {
         Some(self.with_events(events.into_iter()))
     }
 
+    /// Returns whether the `result` of an `init` is a status of success. One that is like its
+    /// `value` may be what the object held, unless it counts one row or all changes return it.
+    fn confirms_init(&self, result: &Value, value: &Value) -> bool {
+        let changes =
+            self.ops().filter(|op| op.f().as_str() != "init" && !ASKS.contains(&op.verb()));
+        let mut others = changes.filter_map(|op| op.output()).peekable();
+        let is_unlike = |it: &Value| it.kind() != value.kind() || *it == Value::Int(1);
+        match result.as_items() {
+            _ if *result == false.into() || result.has_error() => false,
+            _ if others.peek().is_some() && others.all(|it| it == result) => true,
+            Some([only]) if only.is_success() => true,
+            Some(row) => value.as_items().is_none() && row.iter().all(is_unlike),
+            None => is_unlike(result),
+        }
+    }
+
     /// Turns Jepsen's `init` operations into events of the nemesis, if all have the same value and
     /// ended before the others began. A list, a count or a number of permits is the initial
     /// value. All events keep their indices. Transactions and writes of registers stay as they are.
@@ -114,20 +130,11 @@ impl History {
         let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
         let is_done =
             |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(first.invoke.index);
-        // If the results differ, some may be refusals, as those of `SETNX` are. One that is like
-        // the value may be what the object already held, unless it counts a single row.
+        // If the results differ, some may be refusals, as those of `SETNX` are.
         let results: BTreeSet<_> = inits().filter_map(|op| op.output()).collect();
-        let is_status = |it: &Value| match it.as_items() {
-            Some([only]) => {
-                only.is_success() || *only == Value::Int(1) && value.as_items().is_none()
-            }
-            Some(items) => items.is_empty() && value.as_items().is_none(),
-            None => it.kind() != value.kind() || *it == Value::Int(1),
-        };
-        let is_usual = |it: &Value| {
-            results.len() == 1 && is_status(it) && *it != false.into() && !it.has_error()
-        };
-        let is_set = |it: &Value| *it == value || it.is_success() || is_usual(it);
+        let is_usual =
+            results.len() == 1 && results.iter().all(|it| self.confirms_init(it, &value));
+        let is_set = |it: &Value| *it == value || it.is_success() || is_usual;
         let has_set =
             |op: &OpView<'_>| op.output().is_some_and(is_set) && success(op) != Some(false);
         let keys = inits().filter(has_set).map(|op| op.key());

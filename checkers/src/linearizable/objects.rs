@@ -266,7 +266,7 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
     let holds = |op: OpView<'_>| op.outcome == EventType::Info && !one.precedes(&op);
     let may_be_refused = group.ops().filter(has_input).any(holds)
         && have_two_answers(group, MutexInput::Acquire, shared);
-    // If none of these clients releases, every acquire was perhaps refused. A name may be a holder's.
+    // If none of these clients releases, all may have been refused. A name may be the holder's.
     let tried: BTreeSet<_> = done.iter().map(|(_, op)| op.process()).collect();
     let is_constant = distinct == 1
         && !may_be_refused

@@ -58,10 +58,11 @@ impl From<&Value> for serde_json::Value {
                     let values = pairs.iter().map(|(_, value)| serde_json::Value::from(value));
                     keys.map(Cow::into_owned).zip(values).collect::<serde_json::Map<_, _>>().into()
                 }
-                None => {
-                    let pair = |(k, v): &(Value, Value)| Self::Array(vec![k.into(), v.into()]);
-                    sorted(pairs).into_iter().map(pair).collect()
-                }
+                None => sorted(pairs)
+                    .into_iter()
+                    .map(|(k, v)| [k, v].into_iter().map(serde_json::Value::from).collect())
+                    .collect::<Vec<serde_json::Value>>()
+                    .into(),
             },
             Value::Tagged(tagged) => (&tagged.1).into(),
         }

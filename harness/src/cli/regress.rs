@@ -2,14 +2,14 @@
 
 use super::run::{Output, Tally, resolve_again};
 use super::usage_error;
-use crate::checking::{NO_OPERATIONS, Request, run::NO_WRITES};
+use crate::checking::{NO_OPERATIONS, Request, run::NO_WRITES, share::is_answered};
 use crate::plan::command::quote;
 use crate::run::{Run, machine, results};
 use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
-use quorate_checkers::checker::STATS;
 use quorate_checkers::verdict::{Valid, Verdict};
+use quorate_checkers::{checker::STATS, final_phase, history::History};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -45,10 +45,13 @@ pub fn main(args: &Args) -> Result<ExitCode> {
                 reports
                     .retain(|_, it| !matches!(it.why.as_deref(), Some(NO_OPERATIONS | NO_WRITES)));
                 reports.remove(STATS.name);
-                // The checkers of workloads also say so if they had nothing to check.
+                // The checker of its workload may have nothing to check, although all is well.
+                let is_silent = ignores_load(&done.history);
                 for own in Request::of_plan(&done.plan).iter().flat_map(|it| &it.claims.guarantees)
                 {
-                    reports.retain(|name, it| name != own.name || it.valid != Valid::Unknown);
+                    reports.retain(|name, it| {
+                        is_silent || name != own.name || it.valid != Valid::Unknown
+                    });
                 }
                 done.verdict = Verdict { notes: done.verdict.notes, ..Verdict::merge(reports) };
             }
@@ -58,6 +61,13 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         }
         tally.finish(args.output.format, results)
     })
+}
+
+/// Checks whether there was load, but none of it was answered before the final phase.
+fn ignores_load(history: &History) -> bool {
+    let end = final_phase::begin(history).map(|event| event.index);
+    let mut load = history.ops().filter(|op| Some(op.invoke.index) < end).peekable();
+    load.peek().is_some() && !load.any(|op| is_answered(&op) && op.end() < end)
 }
 
 /// Returns the plans in a folder, ordered by name.
