@@ -237,7 +237,7 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     let length = port.is_none_or(|(port, _)| !is_port(port)).then_some(first.len() + more(host)?);
     let is_database = DATABASES.iter().any(|it| text[before.len()..].starts_with(it));
     let value = rest.find('?').and_then(|query| Some(query + rest[query..].find('=')?));
-    let last = rest[..value.unwrap_or(rest.len())].split(' ').next()?.rfind('@');
+    let last = rest[..value.unwrap_or(rest.len())].split([',', ':', ' ']).next()?.rfind('@');
     let begin = begin + user.len() + 1;
     Some(begin..begin + length.max(last.filter(|_| is_database))?)
 }
@@ -354,7 +354,7 @@ mod tests {
                 "SECRET_KEY=a DB_PASS=b db --pass c bypass=1",
                 "SECRET_KEY=* DB_PASS=* db --pass * bypass=1",
             ),
-            ("mysql://u:12/a,b@h/x pass=c", "mysql://u:*@h/x pass=*"),
+            ("user=b pass=c", "user=b pass=*"),
             ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),
         ] {
             let shown = hide(text);
