@@ -4,12 +4,12 @@ use super::run::{Output, Tally, resolve_again};
 use super::usage_error;
 use crate::checking::{NO_OPERATIONS, Request, run::NO_WRITES, share::is_answered};
 use crate::plan::command::quote;
-use crate::run::{Run, machine, results};
+use crate::run::{FinishedRun, Run, machine, results};
 use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
 use quorate_checkers::verdict::{Valid, Verdict};
-use quorate_checkers::{checker::STATS, final_phase, history::History};
+use quorate_checkers::{checker::STATS, final_phase};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -41,17 +41,15 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             let Some(mut done) = tally.accept(args.output.run(run), results)? else { break };
             // It may have only operations that a correct database refuses, or none.
             if done.plan.is_shrunk {
+                let is_served = serves_load(&done);
                 let mut reports = done.verdict.checkers;
                 reports
                     .retain(|_, it| !matches!(it.why.as_deref(), Some(NO_OPERATIONS | NO_WRITES)));
                 reports.remove(STATS.name);
                 // The checker of its workload may have nothing to check, although all is well.
-                let is_silent = ignores_load(&done.history);
-                for own in Request::of_plan(&done.plan).iter().flat_map(|it| &it.claims.guarantees)
-                {
-                    reports.retain(|name, it| {
-                        is_silent || name != own.name || it.valid != Valid::Unknown
-                    });
+                let request = Request::of_plan(&done.plan).ok().filter(|_| is_served);
+                for own in request.iter().flat_map(|it| &it.claims.guarantees) {
+                    reports.retain(|name, it| name != own.name || it.valid != Valid::Unknown);
                 }
                 done.verdict = Verdict { notes: done.verdict.notes, ..Verdict::merge(reports) };
             }
@@ -63,11 +61,13 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     })
 }
 
-/// Checks whether there was load, but none of it was answered before the final phase.
-fn ignores_load(history: &History) -> bool {
+/// Checks whether all recorded operations began before the final phase, and one was answered by
+/// then, if there are any.
+fn serves_load(FinishedRun { plan, history, .. }: &FinishedRun) -> bool {
     let end = final_phase::begin(history).map(|event| event.index);
-    let mut load = history.ops().filter(|op| Some(op.invoke.index) < end).peekable();
-    load.peek().is_some() && !load.any(|op| is_answered(&op) && op.end() < end)
+    let load: Vec<_> = history.ops().filter(|op| Some(op.invoke.index) < end).collect();
+    load.len() >= plan.script.as_ref().map_or(0, |script| script.operations.len())
+        && (load.is_empty() || load.iter().any(|op| is_answered(op) && op.end() < end))
 }
 
 /// Returns the plans in a folder, ordered by name.

@@ -284,6 +284,12 @@ fn a_shrunk_plan_passes_if_its_checker_has_nothing_to_check() {
             fs::write(bench.path().join("kept.json"), plan.to_string()).unwrap();
             expect(&run("regress kept.json"), code);
         }
+        // The run ends before its second operation begins.
+        let mut late = plan["script"]["operations"][0].clone();
+        late["at_ns"] = json!(5_000_000_000_u64);
+        plan["script"]["operations"].as_array_mut().unwrap().push(late);
+        fs::write(bench.path().join("kept.json"), plan.to_string()).unwrap();
+        expect(&run("regress kept.json"), 2);
     }
 }
 
