@@ -46,6 +46,11 @@ pub(crate) fn is_phase(event: EventView<'_>) -> bool {
     [MAIN_PHASE, LOAD_CONTINUED, FINAL_PHASE, RUN_ENDED, INTERRUPTED].contains(&event.f().as_str())
 }
 
+/// Returns the events of the nemesis that may begin or end a fault. A client's `init` is none.
+pub(crate) fn actions(history: &History) -> impl DoubleEndedIterator<Item = EventView<'_>> {
+    history.nemesis().filter(|event| !is_phase(*event) && event.f().as_str() != "init")
+}
+
 /// Returns how many orders are in progress, if that is the answer to a `drain`: `fail` with the
 /// error `["open", 3]`. The service is available, but not done.
 pub fn still_open<'a>(f: &str, error: Option<&'a Value>) -> Option<&'a Value> {
@@ -120,7 +125,7 @@ pub(crate) fn begin_of_reads(history: &History) -> Option<EventView<'_>> {
     let flagged = || {
         let last = history.ops().last().map(|op| op.invoke.index);
         let is_shutdown = |it: &EventView<'_>| it.f().as_str() == "kill" && Some(it.index) > last;
-        let fault = history.nemesis().rfind(|it| !is_phase(*it) && !is_shutdown(it));
+        let fault = actions(history).rfind(|it| !is_shutdown(it));
         let after =
             if last < Some(begin.index) { fault.map(|it| it.index) } else { Some(begin.index) };
         history.ops().find(|op| Some(op.invoke.index) > after && is_final(op))

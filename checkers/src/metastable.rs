@@ -94,7 +94,7 @@ pub fn is_answered(op: &OpView<'_>) -> bool {
 }
 
 /// Checks whether an operation failed without showing whether the system served it.
-pub(crate) fn is_unclear(op: &OpView<'_>) -> bool {
+pub fn is_unclear(op: &OpView<'_>) -> bool {
     let is_outage = |label: String| OUTAGES.iter().any(|ending| label.ends_with(ending));
     let label = || op.error_label().map(str::to_lowercase);
     op.outcome == EventType::Fail && !is_answered(op) && !label().is_some_and(is_outage)
@@ -237,8 +237,7 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
         let has = |f: &str| events.iter().any(|event| event.f().as_str() == f);
         has("kill") && !has("stop")
     };
-    let is_fault = |it: &EventView<'_>| !final_phase::is_phase(*it) && it.f().as_str() != WORK;
-    let all: Vec<_> = history.nemesis().filter(is_fault).collect();
+    let all: Vec<_> = final_phase::actions(history).filter(|it| it.f().as_str() != WORK).collect();
     let load = history.ops().next().map(|op| op.invoke.time());
     // Before the load, scripts start their nodes, or clean up after an earlier test.
     let is_setup = |it: &EventView<'_>| {

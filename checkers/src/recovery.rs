@@ -249,7 +249,7 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
         [] => last.to_owned(),
         others => format!("{} and {last}", others.join(", ")),
     };
-    let had_faults = history.nemesis().any(|event| !final_phase::is_phase(event));
+    let had_faults = final_phase::actions(history).next().is_some();
     let error = last_error(history, first);
     let error = error.map(|error| format!(" Its last error: {error:.200}")).unwrap_or_default();
     let explanation = format!(

@@ -237,8 +237,10 @@ fn likely_beginnings(
     let open = history.with_refusals_open();
     let default = open.as_ref().map_or(history, |it| &it.0).with_default_as_null();
     let note = |it| format!("assumed that {it} means a missing key, and called it null");
-    let mut asks = history.ops().filter(|op| ASKS.contains(&op.verb()));
-    let unread = open.filter(|(it, _)| asks.any(|op| doubts::has_other_outcome(it, &op)));
+    let may_be_error =
+        |op: &OpView<'_>| ASKS.contains(&op.verb()) || op.counted_outcome() != op.outcome;
+    let mut errors = history.ops().filter(may_be_error);
+    let unread = open.filter(|(it, _)| errors.any(|op| doubts::has_other_outcome(it, &op)));
     let unread = unread.map(|(it, _)| (it, "counted the errors in results as timeouts".to_owned()));
     if let Some((assumed, note)) = default.map(|(it, default)| (it, note(default))).or(unread) {
         let earlier = assumed.with_earlier_writes().map_or_else(|| assumed.clone(), |it| it.0);

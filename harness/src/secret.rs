@@ -18,7 +18,7 @@ pub const VARIABLE: &str = "QUORATE_PASSWORD";
 pub const MARK: &str = "$QUORATE_PASSWORD";
 /// Names of options, parameters and variables that contain a password end like this.
 const NAMES: &str = "password passwd pwd _pass secret token api_key apikey secret_key secretkey \
-                     secret_access_key requirepass masterauth";
+                     secret_access_key requirepass masterauth passphrase dbpass sshpass";
 /// Schemes that begin like this have no `@` in their paths, so it ends a password.
 const DATABASES: [&str; 7] = ["postgres", "mysql", "mariadb", "redis", "nats", "etcd", "amqp"];
 /// These values are no passwords, whatever their name is. The last ends a masked URL in an error.
@@ -204,7 +204,7 @@ pub fn split(url: &Url) -> (String, Option<String>) {
 pub(crate) fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase().replace('-', "_");
     // A flag such as `--no-password` has no value.
-    let is_switch = name.starts_with("__no_") || name.starts_with("__skip_");
+    let is_switch = ["_no_", "__no_", "_skip_", "__skip_"].iter().any(|it| name.starts_with(it));
     name == "pass" || !is_switch && NAMES.split(' ').any(|end| name.ends_with(end))
 }
 
@@ -274,7 +274,9 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let rest = text[end..].trim_start_matches("\\\"").trim_start_matches(['"', '\'']);
         let value = rest.trim_start_matches([' ', '=', ':']);
         let separator = &rest[..rest.len() - value.len()];
-        let is_argument = name.starts_with("--") || ["requirepass", "masterauth"].contains(&name);
+        // The flags of Go have one dash, as has the rest of a name such as `{node}-token`.
+        let is_flag = name.starts_with(if text[..begin].ends_with(' ') { "-" } else { "--" });
+        let is_argument = is_flag || ["requirepass", "masterauth"].contains(&name);
         let is_assigned = separator.contains(['=', ':']);
         if !is_assigned && (!is_argument || separator.is_empty()) {
             continue;
@@ -354,6 +356,7 @@ mod tests {
                 "SECRET_KEY=a DB_PASS=b db --pass c bypass=1",
                 "SECRET_KEY=* DB_PASS=* db --pass * bypass=1",
             ),
+            ("SSHPASS=a db -password b --passphrase c", "SSHPASS=* db -password * --passphrase *"),
             ("user=b pass=c", "user=b pass=*"),
             ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),
         ] {
@@ -371,6 +374,7 @@ mod tests {
             "use_api_key = false",
             "PATH=$PWD:$PATH docker run -v \"$PWD\":/data",
             "psql --no-password -h db",
+            "db -no-password x {node}-token y",
             "http://h:80/me@x",
             "http://h:80?user=me@x",
             "password = ''\nclient = 'c'",

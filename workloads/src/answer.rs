@@ -84,11 +84,12 @@ impl Form {
 /// Returns the result of a successful operation, given the value that a client process returned.
 /// The error describes the value that was expected.
 pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Result<Value, String> {
-    let is_refused = || returned.as_ref().is_some_and(|it| is_refusal(workload, sent, it));
+    let is = |fits: &dyn Fn(&Value) -> bool| returned.as_ref().is_some_and(fits);
+    let is_refused = || is(&|it| is_refusal(workload, sent, it));
     match (workload, sent.f.as_str()) {
         ("feed", "append") if is_refused() => return Err(format!("null or a position; {FAIL}")),
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
-        ("once", "request") if returned.as_ref().is_some_and(Value::has_error) => {
+        ("once", "request") if is(&|it| it.has_error() || *it == false.into()) => {
             return Err(format!("an answer; {FAIL}"));
         }
         ("once", "request") => return Ok(returned.unwrap_or_default()),
@@ -98,7 +99,6 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     }
     let form = Form::of(workload, sent.f.as_str());
     let argument = &sent.value;
-    let is = |fits: &dyn Fn(&Value) -> bool| returned.as_ref().is_some_and(fits);
     let (fits, expected) = if (workload, sent.f.as_str()) == ("watch", "put") {
         let is_put =
             |it: &Value| matches!(it.as_list(), Some([Value::Int(_), put]) if put == argument);
@@ -132,8 +132,7 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
     };
     let status = status(returned);
     // PostgreSQL has the count in a tag, and its `RETURNING` gives no row.
-    let is_zero = ["0", "update 0", "delete 0", "insert 0 0"].contains(&status.as_str())
-        || sent.f.as_str() == "cas" && status == "[]";
+    let is_zero = ["0", "[]", "update 0", "delete 0", "insert 0 0"].contains(&status.as_str());
     matches!(status.as_str(), "false" | "f") || counts && is_zero
 }
 
@@ -190,7 +189,11 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 57] = [
+    const ANSWERS: [Row; 61] = [
+        ("lock", "acquire", "3", "[]", Err("must be `fail`")),
+        ("g2", "insert", "3", "[]", Err("must be `fail`")),
+        ("set", "remove", "3", "[]", Ok("false")),
+        ("once", "request", "1", "false", Err("must be `fail`")),
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),

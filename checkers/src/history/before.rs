@@ -116,7 +116,7 @@ impl History {
             _ if others.peek().is_some() && others.all(|it| it == result) => true,
             Some([only]) if only.is_success() => true,
             Some(row) => value.as_items().is_none() && row.iter().all(is_unlike),
-            None => is_unlike(result),
+            None => is_unlike(result) && !matches!(result, Value::Int(..0)),
         }
     }
 

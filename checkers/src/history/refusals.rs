@@ -69,17 +69,21 @@ impl History {
             let parts = op.written().items_or_self().iter().chain([op.written()]);
             parts.filter(move |it| **it != false.into() || !sets(&op) && *it == op.written())
         });
-        let stored = stored.chain(self.initial_items().flat_map(Value::items_or_self));
+        let initial = self.initial_items().filter(|_| *self.initial() != false.into());
+        let stored = stored.chain(initial.flat_map(Value::items_or_self));
         let forms = LazyCell::new(|| stored.filter_map(error_form).collect::<BTreeSet<_>>());
+        let is_init = |op: &OpView<'_>| op.f().as_str() == "init";
         let is_open = |op: &OpView<'_>| match op.output() {
             Some(result) if ASKS.contains(&op.verb()) => {
                 result.has_error() && error_form(result).is_some_and(|it| !forms.contains(&it))
             }
             Some(result @ Value::Int(..0)) if op.verb() == "remove" => result != op.input(),
             Some(Value::Null) if adds(op) || sets(op) => {
-                names.contains(op.f()) || op.verb() == "cas" && !names.is_empty()
+                names.contains(op.f()) || !names.is_empty() && (op.verb() == "cas" || is_init(op))
             }
-            Some(Value::Bool(false)) => matches!(op.verb(), "assign" | "redrive" | "subscribe"),
+            Some(Value::Bool(false)) => {
+                matches!(op.verb(), "assign" | "redrive" | "request" | "subscribe")
+            }
             _ => op.returned_error(),
         };
         let open: Vec<_> = self.ops().filter(is_open).collect();

@@ -16,7 +16,7 @@ pub fn check(history: &History) -> CheckerReport {
         let is_body = id.get("type").and_then(Value::as_str) == Some("generate_ok");
         let id = if is_body { id.get("id").unwrap_or(&Value::Null) } else { id };
         let earlier = *first.entry((op.key(), id)).or_insert(op);
-        if matches!(id, Value::Bool(_)) || is_blank(id) || id.has_error() {
+        if is_blank(id) || id.has_error() {
             findings.undecided(|| format!("the generate at event {} has no id", op.invoke.index));
         } else if earlier.position != op.position {
             findings.add("duplicate-id", [earlier, op], || {
@@ -31,7 +31,9 @@ pub fn check(history: &History) -> CheckerReport {
 fn is_blank(id: &Value) -> bool {
     let fields = id.as_map().map(|fields| fields.iter().all(|field| is_blank(&field.1)));
     let items = id.as_items().map(|items| items.iter().all(is_blank));
-    fields.or(items).unwrap_or(id.is_null() || id.as_str() == Some(""))
+    fields
+        .or(items)
+        .unwrap_or(matches!(id, Value::Null | Value::Bool(_)) || id.as_str() == Some(""))
 }
 
 #[cfg(test)]

@@ -137,6 +137,7 @@ fn overlapping_fall<'a>(
 /// Checks whether a result is a word or a number up to 0. Revisions and identifiers differ from
 /// each other without being refusals.
 fn is_code(result: &Value) -> bool {
+    let result = super::undeclared::cell(result);
     matches!(result, Value::Int(..=0))
         || result.as_str().is_some_and(|it| !it.contains(char::is_numeric))
 }

@@ -111,7 +111,7 @@ fn begins_with_acquire(group: &KeyGroup<'_>) -> bool {
 }
 
 /// Returns the only value in rows such as `[1]` or `[{"n":1}]`, or `null` if there are no rows.
-fn cell(value: &Value) -> &Value {
+pub(super) fn cell(value: &Value) -> &Value {
     match (value.as_list(), value.as_map()) {
         (Some([only]), _) | (_, Some([(_, only)])) => cell(only),
         (Some([]), _) => &Value::Null,

@@ -191,6 +191,7 @@ impl Report<'_, '_> {
             let is_skew = matches!(cycle.dependencies[..], [a, b] if a.is_anti() && b.is_anti());
             forbidden.contains(cycle.kind)
                 || is_skew && named.contains(AnomalyKind::WriteSkew)
+                || weaker.contains(&Model::MonotonicView) && named.contains(AnomalyKind::GMonotonic)
                 || weaker.iter().any(|weaker| requested.iter().any(|model| model.implies(*weaker)))
         };
         // An explanation may take a pass over the accesses to a key, and there may be many cycles.
@@ -265,8 +266,12 @@ impl Report<'_, '_> {
             return Vec::new();
         }
         let mut by_registers = Vec::new();
-        if !wanted.is_empty() && self.workload == Workload::Register {
+        if self.workload == Workload::Register {
             by_registers = holds.refute_weakly(self.table, &wanted, self.stop);
+            // No later search decides these.
+            let mut weak = others.clone();
+            weak.retain(|it| matches!(it, Model::MonotonicView | Model::MonotonicAtomicView));
+            holds.refute_weakly(self.table, &weak, self.stop);
         }
         let facts = (self.inference.facts)();
         let steps = self.options.steps.min(STEPS_OTHERS);

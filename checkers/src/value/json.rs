@@ -94,8 +94,7 @@ pub(crate) fn write_json(out: &mut impl fmt::Write, value: &Value) -> fmt::Resul
     const LIST: [&str; 3] = ["[", ",", "]"];
     match value {
         Value::Null => out.write_str("null"),
-        Value::Bool(true) => out.write_str("true"),
-        Value::Bool(false) => out.write_str("false"),
+        Value::Bool(b) => write!(out, "{b}"),
         Value::Int(n) => write!(out, "{n}"),
         Value::Float(n) if n.is_finite() => write!(out, "{n:?}"),
         Value::Float(n) => write_string(out, odd_number(*n)),

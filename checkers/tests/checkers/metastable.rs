@@ -92,6 +92,11 @@ fn goodput_must_return_under_the_same_load() {
     assert_eq!(check(&History::from_events(Vec::new()).unwrap()).valid, Valid::Unknown);
 }
 
+#[test]
+fn the_init_of_a_client_is_no_fault() {
+    expect_reasons(&[("0:init 4:pause 5:resume", "fell")]);
+}
+
 /// Checks a collapse after each of these faults. Only the reason `fell` means a violation.
 fn expect_reasons(cases: &[(&str, &str)]) {
     let down = load(&[(16, (20, 0))]);

@@ -76,12 +76,8 @@ pub(super) fn view(history: &History, anomaly: &Anomaly) -> Markup {
 }
 
 fn link(member: &Member<'_>) -> Markup {
-    html! {
-        @match member.op.map(|op| op.invoke.index) {
-            Some(event) => a href={ "#op=" (event) } { (member.name) },
-            None => b { (member.name) },
-        }
-    }
+    let Some(op) = member.op else { return html! { b { (member.name) } } };
+    html! { a href={ "#op=" (op.invoke.index) } { (member.name) } }
 }
 
 /// Returns the CSS class of a kind of edge, and the explanation that follows its name.
@@ -192,12 +188,8 @@ fn node(member: &Member<'_>) -> Markup {
                 x=(n(x + 10.0)) y=(n(y + 35.0 + at as f64 * LINE)) { (line.text) }
         }
     };
-    html! {
-        @match member.op.map(|op| op.invoke.index) {
-            Some(event) => a href={ "#op=" (event) } aria-label={ "transaction " (member.name) } { (inner) },
-            None => g { (inner) },
-        }
-    }
+    let Some(event) = member.op.map(|op| op.invoke.index) else { return html! { g { (inner) } } };
+    html! { a href={ "#op=" (event) } aria-label={ "transaction " (member.name) } { (inner) } }
 }
 
 /// Draws a curved arrow from one box to another, with its kind and key. The full explanation

@@ -137,6 +137,15 @@ fn a_script_that_is_removed_is_no_outage() {
     assert!(code == Some(2) && verdict.contains("client.sh was removed"), "{verdict} {stderr}");
 }
 
+#[test]
+fn a_file_that_start_removes_is_not_missed() {
+    let lines = "start = 'rm -f a.toml; exec sleep 999'\nready = '! test -e a.toml'
+        workload_options = { write = 0, cas = 0 }";
+    let (folder, _, stderr) = run_with(ALWAYS_OK, lines, "-n 1 -t 300ms --nemesis none");
+    let verdict = fs::read_to_string(folder.path().join("results/latest/verdict.json")).unwrap();
+    assert!(!verdict.contains("was removed"), "{verdict} {stderr}");
+}
+
 /// Each process serves one operation and then refuses everything, as if it had stayed connected to
 /// a node that no longer leads.
 #[test]

@@ -69,6 +69,35 @@ fn compare_explains_write_skew_if_the_registers_began_at_0() {
 }
 
 #[test]
+fn compare_refutes_the_weakest_views_of_registers() {
+    let bench = tempfile::tempdir().unwrap();
+    let txns = [
+        (0, json!([["w", 1, 1], ["w", 2, 1]])),
+        (0, json!([["r", 1, 1], ["w", 1, 2], ["w", 2, 2]])),
+        (1, json!([["r", 1, 2], ["r", 2, 1]])),
+    ];
+    write(&bench.path().join("h.jsonl"), &txns.map(|(process, it)| (process, "txn", "x", it)));
+    let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
+    let row = text.lines().find(|line| line.starts_with("monotonic-atomic-view "));
+    assert_eq!(row.unwrap().split_whitespace().nth(1), Some("no"), "{text}");
+}
+
+#[test]
+fn compare_shows_a_stale_read_beside_an_initial_value_and_an_error() {
+    let bench = tempfile::tempdir().unwrap();
+    let ops = [
+        ("read", json!(77)),
+        ("read", json!({"error": "timeout"})),
+        ("write", json!(1)),
+        ("write", json!(2)),
+        ("read", json!(1)),
+    ];
+    write(&bench.path().join("h.jsonl"), &ops.map(|(f, value)| (0, f, "x", value)));
+    let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
+    assert!(text.contains("is not causal") && !text.contains("garbage-read"), "{text}");
+}
+
+#[test]
 fn compare_checks_a_multi_register_and_takes_no_feed_for_a_list() {
     let bench = tempfile::tempdir().unwrap();
     let compare = |ops: &[_]| {

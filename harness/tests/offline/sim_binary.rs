@@ -294,6 +294,20 @@ fn a_shrunk_plan_passes_if_its_checker_has_nothing_to_check() {
 }
 
 #[test]
+fn a_shrunk_plan_passes_if_its_only_transfer_is_aborted() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    run("sim shards -w bank --nemesis none -t 3s --seed 1");
+    let plan = file(bench.path(), "results", "plan.json");
+    let mut plan: Value = serde_json::from_slice(&plan).unwrap();
+    let (at, value) = (2_000_000_000, json!({"from": 0, "to": 1, "amount": 1}));
+    let transfer = json!({"at_ns": at, "thread": 0, "f": "transfer", "value": value, "at": ["n1"]});
+    (plan["script"], plan["is_shrunk"]) = (json!({"operations": [transfer]}), json!(true));
+    fs::write(bench.path().join("kept.json"), plan.to_string()).unwrap();
+    expect(&run("regress kept.json"), 0);
+}
+
+#[test]
 fn a_simulation_that_fails_fast_ends_at_the_same_event() {
     let bench = tempfile::tempdir().unwrap();
     let history = |options: &str| {

@@ -131,21 +131,16 @@ impl StateMachine for Machine {
 impl Machine {
     /// Applies an operation on one key, as the log entry at `index`.
     pub fn single(&mut self, op: &Op, index: Index) -> kv::Response {
-        match op {
-            Op::Read { key } => kv::Response::Value { value: self.values.get(key) },
-            Op::Write { key, value } => {
-                self.values.put(key, value.clone(), index, &mut self.undo_log);
-                kv::Response::Done
-            }
-            Op::Cas { key, old, new } => {
-                let seen = self.values.get(key);
-                if seen != *old {
-                    return kv::Response::Mismatch { seen: Some(seen) };
-                }
-                self.values.put(key, new.clone(), index, &mut self.undo_log);
-                kv::Response::Done
-            }
-        }
+        let (key, value) = match op {
+            Op::Read { key } => return kv::Response::Value { value: self.values.get(key) },
+            Op::Write { key, value } => (key, value),
+            Op::Cas { key, old, new } => match self.values.get(key) {
+                seen if seen == *old => (key, new),
+                seen => return kv::Response::Mismatch { seen: Some(seen) },
+            },
+        };
+        self.values.put(key, value.clone(), index, &mut self.undo_log);
+        kv::Response::Done
     }
 
     /// Executes a complete transaction. It sees the state at its log index and its own writes.

@@ -168,9 +168,10 @@ pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
     let may_write_true = matches!(op.input(), Value::Null | Value::Bool(_))
         && !matches!(op.f().as_str(), "delete" | "del")
         || op.verb() == "cas" && arguments().any(|it| matches!(it, Value::Bool(_)));
+    let is_ok = |it: &Value| matches!(it.items_or_self(), [only] if only.is_ok());
     let is_status =
-        |it: &Value| it.is_null() || it.is_ok() || *it == Value::Bool(true) && !may_write_true;
-    match op.complete.filter(|end| end.kind() == EventType::Ok || is_pair(end.value())) {
+        |it: &Value| it.is_null() || is_ok(it) || *it == Value::Bool(true) && !may_write_true;
+    match op.complete.filter(|end| op.counted_outcome() == EventType::Ok || is_pair(end.value())) {
         Some(end) if !is_status(end.value()) && end.value() != op.input() => Err(format!(
             "the {} at index {} was invoked with {}, but event {} completes it with {}: it is \
              unclear which of the two happened; record the argument or null as its result",

@@ -252,7 +252,7 @@ fn add_doubts(
         undecide(cells, doubted, why);
     }
     if !models(cells, Valid::False).is_empty()
-        && let Some((mut likely, shown)) = with_likely_initial(history, check)
+        && let Some((mut likely, shown)) = with_likely_initial(history, &check)
     {
         likely.retain(|model, cell| {
             cell.valid == Valid::False
@@ -269,7 +269,7 @@ fn add_doubts(
 
 /// Returns the results for the first likely beginning that explains as much as earlier writes
 /// would. They do not blame the first reads.
-fn with_likely_initial(history: &History, check: impl Fn(&History) -> Results) -> Option<Results> {
+fn with_likely_initial(history: &History, check: &dyn Fn(&History) -> Results) -> Option<Results> {
     let (earlier, likely) = checking::likely_beginnings(history, false)?;
     let certain = check(&earlier);
     let violated = models(&certain.0, Valid::False);
@@ -283,9 +283,10 @@ fn with_likely_initial(history: &History, check: impl Fn(&History) -> Results) -
         violated.iter().all(|model| cells.get(model).is_some_and(|it| it.valid == Valid::False))
             && checking::explains_reads(history, found.values().map(|it| &it.kind))
     };
+    let results = |it| with_likely_initial(it, check).unwrap_or_else(|| check(it));
     likely
         .iter()
-        .map(|(assumed, _)| check(assumed))
+        .map(|(assumed, _)| results(assumed))
         .find(|it| outline(it) == certain || explains(it))
 }
 

@@ -421,6 +421,7 @@ impl Source<'_> {
             _ => return Ok(false),
         };
         *field = Some(self.command(name, value)?);
+        to.client = to.client.take().map(|url_or_command| url_or_command.trim().to_owned());
         Ok(true)
     }
 
