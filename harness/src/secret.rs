@@ -272,10 +272,11 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
             continue;
         }
         let rest = text[end..].trim_start_matches("\\\"").trim_start_matches(['"', '\'']);
-        let value = rest.trim_start_matches([' ', '=', ':']);
+        let value = rest.trim_start_matches([' ', '\t', '=', ':']);
         let separator = &rest[..rest.len() - value.len()];
-        // The flags of Go have one dash, as has the rest of a name such as `{node}-token`.
-        let is_flag = name.starts_with(if text[..begin].ends_with(' ') { "-" } else { "--" });
+        // The flags of Go have one dash, as have switches and the end of `{node}-token`.
+        let may_be_flag = text[..begin].ends_with(char::is_whitespace) && !value.starts_with('-');
+        let is_flag = name.starts_with(if may_be_flag { "-" } else { "--" });
         let is_argument = is_flag || ["requirepass", "masterauth"].contains(&name);
         let is_assigned = separator.contains(['=', ':']);
         if !is_assigned && (!is_argument || separator.is_empty()) {
@@ -357,6 +358,7 @@ mod tests {
                 "SECRET_KEY=* DB_PASS=* db --pass * bypass=1",
             ),
             ("SSHPASS=a db -password b --passphrase c", "SSHPASS=* db -password * --passphrase *"),
+            ("db \\\n\t-password a --token\tb", "db \\\n\t-password * --token\t*"),
             ("user=b pass=c", "user=b pass=*"),
             ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),
         ] {
@@ -374,7 +376,7 @@ mod tests {
             "use_api_key = false",
             "PATH=$PWD:$PATH docker run -v \"$PWD\":/data",
             "psql --no-password -h db",
-            "db -no-password x {node}-token y",
+            "db -no-password x {node}-token y -use-token -port 1",
             "http://h:80/me@x",
             "http://h:80?user=me@x",
             "password = ''\nclient = 'c'",

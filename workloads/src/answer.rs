@@ -89,12 +89,14 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     match (workload, sent.f.as_str()) {
         ("feed", "append") if is_refused() => return Err(format!("null or a position; {FAIL}")),
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
-        ("once", "request") if is(&|it| it.has_error() || *it == false.into()) => {
+        ("once", "request") if is(&|it| it.has_error() || status(it) == "false") => {
             return Err(format!("an answer; {FAIL}"));
         }
         ("once", "request") => return Ok(returned.unwrap_or_default()),
-        // The node has not seen the add yet.
-        ("set", "remove") if is_refused() => return Ok(false.into()),
+        // The node has not seen the add yet. A plain `DELETE` returns no rows even if it has.
+        ("set", "remove") if is_refused() && is(&|it| status(it) != "[]") => {
+            return Ok(false.into());
+        }
         _ => {}
     }
     let form = Form::of(workload, sent.f.as_str());
@@ -189,10 +191,11 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 61] = [
+    const ANSWERS: [Row; 62] = [
         ("lock", "acquire", "3", "[]", Err("must be `fail`")),
         ("g2", "insert", "3", "[]", Err("must be `fail`")),
-        ("set", "remove", "3", "[]", Ok("false")),
+        ("set", "remove", "3", "[]", Err("must be `fail`")),
+        ("once", "request", "1", r#"{"success":false}"#, Err("must be `fail`")),
         ("once", "request", "1", "false", Err("must be `fail`")),
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),

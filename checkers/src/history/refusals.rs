@@ -72,17 +72,25 @@ impl History {
         let initial = self.initial_items().filter(|_| *self.initial() != false.into());
         let stored = stored.chain(initial.flat_map(Value::items_or_self));
         let forms = LazyCell::new(|| stored.filter_map(error_form).collect::<BTreeSet<_>>());
-        let is_init = |op: &OpView<'_>| op.f().as_str() == "init";
+        // Only an `init` that is not the first change of its key can have found a value.
+        let firsts = LazyCell::new(|| {
+            let changes: Vec<_> = updates().map(|op| (op.key(), op.position)).collect();
+            changes.into_iter().rev().collect::<BTreeMap<_, _>>()
+        });
+        let is_late_init = |op: &OpView<'_>| {
+            op.f().as_str() == "init" && firsts.get(&op.key()) != Some(&op.position)
+        };
         let is_open = |op: &OpView<'_>| match op.output() {
             Some(result) if ASKS.contains(&op.verb()) => {
                 result.has_error() && error_form(result).is_some_and(|it| !forms.contains(&it))
             }
             Some(result @ Value::Int(..0)) if op.verb() == "remove" => result != op.input(),
             Some(Value::Null) if adds(op) || sets(op) => {
-                names.contains(op.f()) || !names.is_empty() && (op.verb() == "cas" || is_init(op))
+                names.contains(op.f())
+                    || !names.is_empty() && (op.verb() == "cas" || is_late_init(op))
             }
             Some(Value::Bool(false)) => {
-                matches!(op.verb(), "assign" | "redrive" | "request" | "subscribe")
+                matches!(op.verb(), "assign" | "compact" | "redrive" | "request" | "subscribe")
             }
             _ => op.returned_error(),
         };

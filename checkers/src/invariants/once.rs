@@ -158,5 +158,5 @@ fn describe_attempt(op: &OpView<'_>) -> String {
         (None, EventType::Fail) => "was refused".to_owned(),
         (None, _) => "got no answer".to_owned(),
     };
-    format!(" Client {} sent it{} and {end}.", op.process(), when(Some(op.invoke)))
+    format!(" Client {} sent it{} and {end}.", op.original_process(), when(Some(op.invoke)))
 }

@@ -65,7 +65,7 @@ pub(crate) fn describe(op: &OpView<'_>) -> String {
     };
     let argument = op.short_result().map_or_else(String::new, |_| format!("{} → ", op.input()));
     let value = if op.has_long_receipt() { op.input() } else { main_value(op) };
-    format!("{} {argument}{value} (client {}{when})", op.f(), op.process())
+    format!("{} {argument}{value} (client {}{when})", op.f(), op.original_process())
 }
 
 /// Describes the end of an operation that took effect: with this verb, or by its deadline if it

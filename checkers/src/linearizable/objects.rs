@@ -266,15 +266,18 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
     let holds = |op: OpView<'_>| op.outcome == EventType::Info && !one.precedes(&op);
     let may_be_refused = group.ops().filter(has_input).any(holds)
         && have_two_answers(group, MutexInput::Acquire, shared);
-    // If none of these clients releases, all may have been refused. A name may be the holder's.
+    // Unless one of them writes or releases, all may have been refused. A name may be the holder's.
     let tried: BTreeSet<_> = done.iter().map(|(_, op)| op.process()).collect();
-    let releases = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(MutexInput::Release)));
+    let has_held = |op: &OpView<'_>| {
+        let is_done = op.output().is_some_and(|it| it == op.input() || *it != Value::Int(0));
+        matches!(op.verb(), "release" | "write") && is_done && success(op) != Some(false)
+    };
     let is_constant = distinct == 1
         && !may_be_refused
         && group.ops().filter(has_input).all(|op| first.as_str().is_none() || op.input() != *first)
         && (matches!(first, Value::Null | Value::Int(0))
             || first.is_ok()
-            || group.ops().any(|op| releases(&op) && tried.contains(&op.process())));
+            || group.ops().any(|op| has_held(&op) && tried.contains(&op.process())));
     let is_token = |(at, result): (usize, &Value)| {
         matches!((at, result), (0, Value::Int(0)) | (_, Value::Int(1..) | Value::BigInt(_)))
     };

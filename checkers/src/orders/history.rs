@@ -309,6 +309,11 @@ impl<'h> OrderHistory<'h> {
 
     fn read_book(&mut self, op: OpView<'h>) -> Result<(), String> {
         let Some(book) = op.output() else { return Ok(()) };
+        let is_known = |(name, _): &(Value, Value)| matches!(name.as_str(), Some("now" | "moves"));
+        // Go omits an empty list, but other fields are those of an error.
+        if book.get("orders").is_none() && !book.as_map().unwrap_or_default().iter().all(is_known) {
+            return Err(malformed(op, "a map with a list of orders"));
+        }
         let offset = offset(op, book)?;
         for order in self.orders.values_mut() {
             (order.last, order.moves) = (None, Vec::new());

@@ -422,7 +422,7 @@ fn has_appends(history: &History) -> bool {
 fn earlier_writes(history: &History, claims: &Claims) -> Option<(History, String)> {
     let is_register = claims.objects == [ModelKind::Register];
     let lists = || is_register.then(|| history.with_earlier_lists()).flatten();
-    let (assumed, value) = history.with_earlier_writes().or_else(lists)?;
+    let (assumed, value) = lists().or_else(|| history.with_earlier_writes())?;
     if history.default_values().contains(&value) {
         return Some((assumed, missing_key(&value.to_string())));
     } else if feed::is_feed(history) {

@@ -69,6 +69,15 @@ fn compare_explains_write_skew_if_the_registers_began_at_0() {
 }
 
 #[test]
+fn compare_explains_a_strong_model_if_the_weakest_violation_is_in_doubt() {
+    let bench = tempfile::tempdir().unwrap();
+    let reads = [json!([["r", 1, null]]), json!([["r", 1, 0]])];
+    write(&bench.path().join("h.jsonl"), &reads.map(|it| (0, "txn", "x", it)));
+    let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
+    assert!(text.contains("h.jsonl is not "), "{text}");
+}
+
+#[test]
 fn compare_refutes_the_weakest_views_of_registers() {
     let bench = tempfile::tempdir().unwrap();
     let txns = [

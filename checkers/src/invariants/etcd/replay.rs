@@ -410,8 +410,12 @@ impl<'a> Replay<'_, '_, 'a> {
 }
 
 fn agrees(request: &Request<'_>, found: Option<&(bool, Vec<Value>)>) -> bool {
-    let pair = request.answer.zip(found);
-    pair.is_some_and(|(it, (is_else, results))| it.is_else == *is_else && it.results == results)
+    let Some((answer, (is_else, results))) = request.answer.zip(found) else { return false };
+    // Go writes an empty slice as `null`.
+    let [null, empty] = [Value::Null, Value::list([])].map(|it| Value::list([Value::Int(0), it]));
+    let is_same = |(seen, right)| seen == right || (seen, right) == (&null, &empty);
+    (answer.is_else, answer.results.len()) == (*is_else, results.len())
+        && answer.results.iter().zip(results).all(is_same)
 }
 
 fn reported(op: &OpView<'_>, Change { revision, key, .. }: &Change<'_>) -> String {

@@ -168,10 +168,18 @@ pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
     let may_write_true = matches!(op.input(), Value::Null | Value::Bool(_))
         && !matches!(op.f().as_str(), "delete" | "del")
         || op.verb() == "cas" && arguments().any(|it| matches!(it, Value::Bool(_)));
-    let is_ok = |it: &Value| matches!(it.items_or_self(), [only] if only.is_ok());
-    let is_status =
-        |it: &Value| it.is_null() || is_ok(it) || *it == Value::Bool(true) && !may_write_true;
-    match op.complete.filter(|end| op.counted_outcome() == EventType::Ok || is_pair(end.value())) {
+    let may_write_row = op.verb() == "write" && op.input().as_list().is_some();
+    let is_status = |it: &Value| match if may_write_row {
+        std::slice::from_ref(it)
+    } else {
+        it.items_or_self()
+    } {
+        [only] => it.is_null() || only.is_ok() || *only == Value::Bool(true) && !may_write_true,
+        _ => false,
+    };
+    // The error of a write counts as a timeout. That of a `cas` may be a definite refusal.
+    let outcome = if op.verb() == "write" { op.counted_outcome() } else { op.outcome };
+    match op.complete.filter(|end| outcome == EventType::Ok || is_pair(end.value())) {
         Some(end) if !is_status(end.value()) && end.value() != op.input() => Err(format!(
             "the {} at index {} was invoked with {}, but event {} completes it with {}: it is \
              unclear which of the two happened; record the argument or null as its result",

@@ -30,8 +30,10 @@ pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Resu
         let by = by.map(|(_, by)| by).filter(|by| *by != model);
         (model, cell(&report, model, valid(model), by))
     });
-    let evidence = |model: &Model| Some((*model, smallest(&report, *model)?));
-    (cells.collect(), boundary.weakest_violated.iter().filter_map(evidence).collect())
+    let evidence = |model: Model| Some((model, smallest(&report, model)?));
+    // If the weakest violations are doubted later, stronger models need their own evidence.
+    let violated = Family::Transactions.models().filter(|model| valid(*model) == Valid::False);
+    (cells.collect(), violated.filter_map(evidence).collect())
 }
 
 /// Returns the anomaly with the fewest operations, which is the easiest to understand.

@@ -420,8 +420,7 @@ impl Source<'_> {
             "leader" => &mut to.leader,
             _ => return Ok(false),
         };
-        *field = Some(self.command(name, value)?);
-        to.client = to.client.take().map(|url_or_command| url_or_command.trim().to_owned());
+        *field = Some(self.command(name, value)?.trim_start().to_owned());
         Ok(true)
     }
 
