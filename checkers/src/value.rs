@@ -229,8 +229,22 @@ impl Value {
         self.as_items().unwrap_or(std::slice::from_ref(self))
     }
 
+    /// Returns the items of a list, or none for `null`, which is how Go writes an empty slice.
+    pub(crate) fn as_list_or_null(&self) -> Option<&[Value]> {
+        self.as_list().or(self.is_null().then_some(&[]))
+    }
+
+    /// Returns the only value in rows such as `[1]` or `[{"n":1}]`, or `null` if there are no rows.
+    pub(crate) fn cell(&self) -> &Value {
+        match (self.as_list(), self.as_map()) {
+            (Some([only]), _) | (_, Some([(_, only)])) => only.cell(),
+            (Some([]), _) => &Value::Null,
+            _ => self,
+        }
+    }
+
     /// Returns whether this is an error of Maelstrom, has one in `error` (Go writes it as `{}`), or
-    /// has `false` in a field of [`APPLIED`] or in the first column. A list may wrap it.
+    /// has `false` in a field of [`APPLIED`] or in the first column. A list or tag may wrap it.
     pub fn has_error(&self) -> bool {
         let is_blank = |it: &Value| it.is_null() || it.is_default() || it.is_empty_collection();
         self.get("error").is_some_and(|it| it.as_map().is_some() || !is_blank(it))
@@ -238,6 +252,7 @@ impl Value {
             || APPLIED.iter().any(|it| self.get(it) == Some(&Value::Bool(false)))
             || matches!(self.as_list(), Some([Value::Bool(false), ..]))
             || matches!(self.as_list(), Some([row]) if row.has_error())
+            || matches!(self, Value::Tagged(it) if it.0.as_str() == "error" || it.1.has_error())
     }
 
     /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]`

@@ -281,12 +281,6 @@ impl<V: Data> Raft<V> {
         if self.config.has(Bug::MinorityQuorum) { (majority - 1).max(1) } else { majority }
     }
 
-    /// Returns a copy of the other members, so that the caller can change the node while it
-    /// iterates.
-    fn peers(&self) -> Vec<NodeId> {
-        self.config.peers().collect()
-    }
-
     fn send(&mut self, to: NodeId, message: Message<V>) {
         self.out.push(Action::Send(to, message));
     }

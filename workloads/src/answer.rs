@@ -89,7 +89,9 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     match (workload, sent.f.as_str()) {
         ("feed", "append") if is_refused() => return Err(format!("null or a position; {FAIL}")),
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
-        ("once", "request") if is(&|it| it.has_error() || status(it) == "false") => {
+        ("once", "request")
+            if is(&|it| it.has_error() || *it.get("success").unwrap_or(it) == false.into()) =>
+        {
             return Err(format!("an answer; {FAIL}"));
         }
         ("once", "request") => return Ok(returned.unwrap_or_default()),
@@ -191,11 +193,12 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 62] = [
+    const ANSWERS: [Row; 63] = [
         ("lock", "acquire", "3", "[]", Err("must be `fail`")),
         ("g2", "insert", "3", "[]", Err("must be `fail`")),
         ("set", "remove", "3", "[]", Err("must be `fail`")),
         ("once", "request", "1", r#"{"success":false}"#, Err("must be `fail`")),
+        ("once", "request", "1", r#"{"declined":false}"#, Ok(r#"{"declined":false}"#)),
         ("once", "request", "1", "false", Err("must be `fail`")),
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),
         ("lin-kv", "read", "null", r#""5""#, Err("a whole number")),

@@ -268,11 +268,6 @@ pub struct Message<'a> {
     pub is_sent: bool,
 }
 
-fn message<'a>(key: &'a Value, pair: &'a Value, is_sent: bool) -> Option<Message<'a>> {
-    let [offset, value] = pair.as_list()? else { return None };
-    Some(Message { key, offset: offset.as_int()?, value, is_sent })
-}
-
 /// Returns the messages that an operation sent: log, message, and offset if it is known.
 pub fn sent(result: &Value) -> impl Iterator<Item = (&Value, &Value, Option<i64>)> {
     let steps = result.as_list().unwrap_or_default().iter().filter_map(Value::as_list);
@@ -287,18 +282,15 @@ pub fn sent(result: &Value) -> impl Iterator<Item = (&Value, &Value, Option<i64>
 
 /// Returns the messages in the result of an operation, except those whose offset is unknown.
 pub fn messages(result: &Value) -> impl Iterator<Item = Message<'_>> {
-    let steps = result.as_list().unwrap_or_default().iter().filter_map(Value::as_list);
-    steps.flat_map(|step| {
-        let sent = match step {
-            [_, key, pair] => message(key, pair, true),
-            _ => None,
-        };
-        let polled = step.get(1).and_then(Value::as_map).unwrap_or_default().iter();
-        let polled = polled.flat_map(move |(key, pairs)| {
-            let pairs = pairs.as_list().unwrap_or_default().iter();
-            pairs.filter_map(move |pair| message(key, pair, false))
-        });
-        sent.into_iter().chain(polled)
+    let steps = result.as_list().unwrap_or_default().iter();
+    let logs = steps.filter_map(|step| step.as_list()?.get(1)?.as_map()).flatten();
+    let polled = logs.flat_map(|(key, pairs)| {
+        let pairs = pairs.as_list().unwrap_or_default().iter().filter_map(Value::as_pair);
+        pairs.map(move |(offset, value)| ((key, value, offset.as_int()), false))
+    });
+    let all = sent(result).map(|it| (it, true)).chain(polled);
+    all.filter_map(|((key, value, offset), is_sent)| {
+        Some(Message { key, offset: offset?, value, is_sent })
     })
 }
 

@@ -112,11 +112,13 @@ impl History {
         let mut others = changes.filter_map(|op| op.output()).peekable();
         let is_unlike = |it: &Value| it.kind() != value.kind() || *it == Value::Int(1);
         match result.as_items() {
-            _ if *result == false.into() || result.has_error() => false,
+            _ if matches!(result, Value::Bool(false) | Value::Int(..0)) || result.has_error() => {
+                false
+            }
             _ if others.peek().is_some() && others.all(|it| it == result) => true,
             Some([only]) if only.is_success() => true,
             Some(row) => value.as_items().is_none() && row.iter().all(is_unlike),
-            None => is_unlike(result) && !matches!(result, Value::Int(..0)),
+            None => is_unlike(result),
         }
     }
 

@@ -72,22 +72,33 @@ impl History {
         let initial = self.initial_items().filter(|_| *self.initial() != false.into());
         let stored = stored.chain(initial.flat_map(Value::items_or_self));
         let forms = LazyCell::new(|| stored.filter_map(error_form).collect::<BTreeSet<_>>());
-        // Only an `init` that is not the first change of its key can have found a value.
-        let firsts = LazyCell::new(|| {
-            let changes: Vec<_> = updates().map(|op| (op.key(), op.position)).collect();
-            changes.into_iter().rev().collect::<BTreeMap<_, _>>()
-        });
-        let is_late_init = |op: &OpView<'_>| {
-            op.f().as_str() == "init" && firsts.get(&op.key()) != Some(&op.position)
-        };
+        let (mut used, mut late_inits, mut with_rows) =
+            (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        for op in
+            self.ops().filter(|op| op.outcome != EventType::Fail && !ASKS.contains(&op.verb()))
+        {
+            let has_rows = |it: &Value| it != op.input() && matches!(it.as_list(), Some([_, ..]));
+            with_rows.extend(op.output().is_some_and(has_rows).then(|| op.f()));
+            if op.f().as_str() != "init" {
+                used.insert(op.key());
+            } else if used.contains(&op.key()) || !self.initial().is_null() {
+                // Only such an `init` can have found a value.
+                late_inits.insert(op.position);
+            }
+        }
         let is_open = |op: &OpView<'_>| match op.output() {
             Some(result) if ASKS.contains(&op.verb()) => {
                 result.has_error() && error_form(result).is_some_and(|it| !forms.contains(&it))
             }
             Some(result @ Value::Int(..0)) if op.verb() == "remove" => result != op.input(),
+            // `RETURNING` gives no row for a change that had no effect.
+            Some(Value::List(rows)) if rows.is_empty() && (adds(op) || op.verb() == "remove") => {
+                with_rows.contains(op.f()) && op.output() != Some(op.input())
+            }
             Some(Value::Null) if adds(op) || sets(op) => {
                 names.contains(op.f())
-                    || !names.is_empty() && (op.verb() == "cas" || is_late_init(op))
+                    || !names.is_empty()
+                        && (op.verb() == "cas" || late_inits.contains(&op.position))
             }
             Some(Value::Bool(false)) => {
                 matches!(op.verb(), "assign" | "compact" | "redrive" | "request" | "subscribe")
@@ -233,7 +244,7 @@ impl History {
                 }
                 match op.verb() {
                     // Beside the argument `null`, a status would look like the written value.
-                    "write" if defaults.contains(op.input()) && value.is_success() => {
+                    "write" if defaults.contains(op.input()) && value.cell().is_success() => {
                         *value = Value::Null;
                     }
                     "write" if value != op.input() => {}

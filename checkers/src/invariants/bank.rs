@@ -261,6 +261,13 @@ fn check_read(
         findings.undecided(|| format!("event {end} returned {balances} instead of balances"));
         return None;
     };
+    if let Some((account, it)) =
+        balances.iter().find(|it| !it.1.is_null() && it.1.as_int().is_none())
+    {
+        let what = || format!("event {end} shows {it} in account {account}");
+        findings.undecided(|| what() + ", which is not a 64-bit integer");
+        return None;
+    }
     if may_be_empty && balances.iter().all(|(_, balance)| *balance == Value::Null) {
         return None;
     }
@@ -276,11 +283,7 @@ fn check_read(
             let why = || explain(format!("A read shows account {account}, which does not exist"));
             findings.add("unexpected-key", [op], why);
         }
-        let Some(amount) = balance.as_int() else {
-            let what = || format!("event {end} shows {balance} in account {account}");
-            findings.undecided(|| what() + ", which is not a 64-bit integer");
-            return None;
-        };
+        let amount = balance.as_int()?;
         if amount < 0 && bank.negative != Some(true) {
             let hint = match bank.negative {
                 None => " If the bank allows this, pass `--workload-opt negative-balances=yes`.",

@@ -151,7 +151,6 @@ impl<'a> Request<'a> {
                 at: positive(input, "at").filter(|_| f == "range"),
             }),
         };
-        let is_step = matches!(op.f().as_str(), "range" | "put" | "delete");
         let is_of_answer = |name: &str, value: &Value| {
             matches!(
                 (name, value),
@@ -160,7 +159,6 @@ impl<'a> Request<'a> {
         };
         let answer = match op.output() {
             None => None,
-            Some(output) if is_step && output.get("results").is_none() => return None,
             Some(output) if has_only(output, is_of_answer).is_none() => return None,
             Some(output) => Some(Answer {
                 revision: output.get("revision")?.as_int()?,
@@ -168,7 +166,8 @@ impl<'a> Request<'a> {
                 results: items(output, "results")?,
             }),
         };
-        Some(Request { op, action, answer })
+        let lacks_results = |it: Answer<'_>| matches!(&action, Action::Txn(txn) if it.results.len() < txn.branches[usize::from(it.is_else)].len());
+        (!answer.is_some_and(lacks_results)).then_some(Request { op, action, answer })
     }
 
     /// Returns the keys that a successful transaction changed, with their values.
@@ -243,7 +242,7 @@ fn has_only(map: &Value, is_known: impl Fn(&str, &Value) -> bool) -> Option<()> 
 
 /// Returns the list in a field of a map; an empty one if the field is omitted.
 fn items<'a>(map: &'a Value, field: &str) -> Option<&'a [Value]> {
-    map.get(field).map_or(Some(&[]), Value::as_list)
+    map.get(field).map_or(Some(&[]), Value::as_list_or_null)
 }
 
 fn positive(map: &Value, field: &str) -> Option<i64> {

@@ -211,13 +211,13 @@ pub(crate) fn encoded_change(history: &History) -> Option<String> {
 }
 
 fn messages(value: &Value) -> Option<Vec<Message<'_>>> {
-    value.as_list().or(value.is_null().then_some(&[]))?.iter().map(message).collect()
+    value.as_list_or_null()?.iter().map(message).collect()
 }
 
 fn message(value: &Value) -> Option<Message<'_>> {
     let [revision, reported] = value.as_list()? else { return None };
     let mut changes = Vec::new();
-    for change in reported.as_list()? {
+    for change in reported.as_list_or_null()? {
         let [key, value, revision] = change.as_list()? else { return None };
         changes.push(((revision.as_int()?, key), value));
     }

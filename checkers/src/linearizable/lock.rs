@@ -10,12 +10,11 @@ use super::by_model::ModelCalls;
 use super::describe::{describe, on_key, success};
 use super::key::{KeyContext, KeyReport, decided, undecided};
 use super::objects::{
-    Fall, falling_tokens, have_two_answers, holder_names, lock_client, lock_input, owned_lock,
-    token, tokens, unclear_tokens,
+    Fall, falling_tokens, have_two_answers, holder_names, is_code, lock_client, lock_input,
+    owned_lock, token, tokens, unclear_tokens,
 };
 use super::options::Unknown;
 use super::register::{self, Action, OPEN, RegisterCall, RegisterCalls};
-use super::undeclared::cell;
 use super::{ModelKind, Outcome};
 use crate::FxMap;
 use crate::history::OpView;
@@ -135,15 +134,6 @@ fn overlapping_fall<'a>(
     Ok(Some((ops, text)))
 }
 
-/// Checks whether a result is a word or a number up to 0, or a row with these or with nothing.
-/// Revisions and identifiers differ from each other without being refusals.
-fn is_code(result: &Value) -> bool {
-    let cell = cell(result);
-    matches!(cell, Value::Int(..=0))
-        || result.as_list().is_some() && matches!(cell, Value::Null | Value::Bool(false))
-        || cell.as_str().is_some_and(|it| !it.contains(char::is_numeric))
-}
-
 /// Returns why some release may have reported that it did nothing: the results of releases differ,
 /// or it returned 0 and an acquire 1, as with `RELEASE_LOCK`. Only the results that `matter` count.
 fn unclear_release(
@@ -166,7 +156,7 @@ fn unclear_release(
     let releases = context.group.ops().filter(|op| op.verb() == "release");
     let mut results = releases.filter_map(|op| Some((op.output()?, op))).filter(|it| matter(it.0));
     let (result, op) = results.find(|(result, op)| {
-        ![result, cell(result)].iter().any(|it| is_success(it, op))
+        ![result, result.cell()].iter().any(|it| is_success(it, op))
             && (have_two_answers(&context.group, MutexInput::Release, context.shared)
                 || status(*op) == Some(0) && *context.shared.has_one.get_or_init(has_one))
     })?;

@@ -264,13 +264,15 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
     let distinct = results().collect::<BTreeSet<&Value>>().len();
     // After a timeout, all others may have been refused, if another key shows another answer.
     let holds = |op: OpView<'_>| op.outcome == EventType::Info && !one.precedes(&op);
-    let may_be_refused = group.ops().filter(has_input).any(holds)
-        && have_two_answers(group, MutexInput::Acquire, shared);
+    let has_timeout = group.ops().filter(has_input).any(holds);
+    let may_be_refused = has_timeout && have_two_answers(group, MutexInput::Acquire, shared);
     // Unless one of them writes or releases, all may have been refused. A name may be the holder's.
     let tried: BTreeSet<_> = done.iter().map(|(_, op)| op.process()).collect();
     let has_held = |op: &OpView<'_>| {
-        let is_done = op.output().is_some_and(|it| it == op.input() || *it != Value::Int(0));
-        matches!(op.verb(), "release" | "write") && is_done && success(op) != Some(false)
+        let is_done = |it: &Value| it == op.input() || it.cell().is_ok() || !is_code(it);
+        matches!(op.verb(), "release" | "write")
+            && (op.outcome != EventType::Fail && success(op) != Some(false))
+            && (!has_timeout || op.output().is_some_and(is_done))
     };
     let is_constant = distinct == 1
         && !may_be_refused
@@ -322,6 +324,15 @@ pub(super) fn have_two_answers(
         let mut all = ops.filter_map(|op| Some((op.output()?, op)));
         !all.clone().is_sorted_by(|a, b| a.0 == b.0) && !all.all(|it| repeats(&it))
     })
+}
+
+/// Checks whether a result is a word or a number up to 0, or a row with these or with nothing.
+/// Revisions and identifiers differ from each other without being refusals.
+pub(super) fn is_code(result: &Value) -> bool {
+    let cell = result.cell();
+    matches!(cell, Value::Int(..=0))
+        || result.as_list().is_some() && matches!(cell, Value::Null | Value::Bool(false))
+        || cell.as_str().is_some_and(|it| !it.contains(char::is_numeric))
 }
 
 /// Returns whether the result of an operation on a lock only repeats its argument or its client.
@@ -392,7 +403,7 @@ pub(super) fn lock_client(op: &OpView<'_>, names: &[&str]) -> Result<Option<u64>
     if let Some(at) = op.input().as_str().and_then(|name| names.binary_search(&name).ok()) {
         return Ok(Some(at as u64));
     }
-    match (op.input(), op.process()) {
+    match (op.input(), op.original_process()) {
         _ if op.outcome == EventType::Fail => Ok(None),
         (Value::Int(client), _) => Ok(Some(*client as u64)),
         (Value::Null, Process::Client(number)) => Ok(Some(number)),

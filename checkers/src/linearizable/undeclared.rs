@@ -110,25 +110,17 @@ fn begins_with_acquire(group: &KeyGroup<'_>) -> bool {
     group.ops().filter(|op| is(op, MutexInput::Acquire)).any(is_early)
 }
 
-/// Returns the only value in rows such as `[1]` or `[{"n":1}]`, or `null` if there are no rows.
-pub(super) fn cell(value: &Value) -> &Value {
-    match (value.as_list(), value.as_map()) {
-        (Some([only]), _) | (_, Some([(_, only)])) => cell(only),
-        (Some([]), _) => &Value::Null,
-        _ => value,
-    }
-}
-
 /// Returns the history without rows, if reads found a number that nobody added. One such sum may
 /// fit by chance, so it counts only if an amount repeats or is missing, which is unusual for a set.
 fn with_bare_sums(history: &History) -> Option<History> {
     let all = |f| history.ops().filter(move |op| op.verb() == f);
     let amounts = all("add").map(|op| op.input()).filter(|it| !it.is_null());
     let added: BTreeSet<_> = amounts.map(Value::as_int).collect::<Option<_>>()?;
-    let found = all("read").filter_map(|op| op.output()).map(cell).filter(|it| !it.is_null());
+    let found =
+        all("read").filter_map(|op| op.output()).map(Value::cell).filter(|it| !it.is_null());
     let sums: BTreeSet<_> = found.map(Value::as_int).collect::<Option<_>>()?;
     let is_likely = !sums.is_subset(&added) && (sums.len() > 1 || added.len() < all("add").count());
-    let bare = |event: Event| Event { value: cell(&event.value).clone(), ..event };
+    let bare = |event: Event| Event { value: event.value.cell().clone(), ..event };
     is_likely.then(|| History::collect(history.events().iter().map(Event::from).map(bare)))?.ok()
 }
 

@@ -309,11 +309,6 @@ impl<'h> OrderHistory<'h> {
 
     fn read_book(&mut self, op: OpView<'h>) -> Result<(), String> {
         let Some(book) = op.output() else { return Ok(()) };
-        let is_known = |(name, _): &(Value, Value)| matches!(name.as_str(), Some("now" | "moves"));
-        // Go omits an empty list, but other fields are those of an error.
-        if book.get("orders").is_none() && !book.as_map().unwrap_or_default().iter().all(is_known) {
-            return Err(malformed(op, "a map with a list of orders"));
-        }
         let offset = offset(op, book)?;
         for order in self.orders.values_mut() {
             (order.last, order.moves) = (None, Vec::new());
@@ -478,7 +473,14 @@ fn not_an_integer(op: OpView<'_>, name: &str, value: &Value) -> String {
 /// Returns a list from a result; an empty one if it is missing.
 fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value], String> {
     let items = value.get(name).filter(|it| !it.is_null());
-    let items = value.as_map().and(items.map_or(Some(&[][..]), Value::as_items));
+    // Go omits an empty list, but a result with other fields than these may be an error.
+    let known = "now orders moves service initial accounts effects repeats";
+    let is_known =
+        |(field, _): &(Value, Value)| known.split(' ').any(|it| field.as_str() == Some(it));
+    let may_omit = |all: &&[_]| {
+        items.is_some() || matches!(name, "moves" | "repeats") || all.iter().all(is_known)
+    };
+    let items = value.as_map().filter(may_omit).and(items.map_or(Some(&[][..]), Value::as_items));
     items.ok_or_else(|| malformed(op, &format!("a map with a list of {name}")))
 }
 

@@ -139,11 +139,19 @@ fn a_script_that_is_removed_is_no_outage() {
 
 #[test]
 fn a_file_that_start_removes_is_not_missed() {
-    let lines = "start = 'rm -f a.toml; exec sleep 999'\nready = '! test -e a.toml'
-        workload_options = { write = 0, cas = 0 }";
-    let (folder, _, stderr) = run_with(ALWAYS_OK, lines, "-n 1 -t 300ms --nemesis none");
-    let verdict = fs::read_to_string(folder.path().join("results/latest/verdict.json")).unwrap();
-    assert!(!verdict.contains("was removed"), "{verdict} {stderr}");
+    let folder = tempfile::tempdir().unwrap();
+    let file = "start = 'rm -f stale.lock; exec sleep 999'\nready = '! test -e stale.lock'
+        client = 'exec sh client.sh'\nworkload_options = { write = 0, cas = 0 }";
+    for (name, text) in [("a.toml", file), ("client.sh", ALWAYS_OK), ("stale.lock", "")] {
+        fs::write(folder.path().join(name), text).unwrap();
+    }
+    // The node may run as another user.
+    let script = "chmod 777 .; exec \"$0\" run a.toml -n 1 -t 300ms --nemesis none";
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script, env!("CARGO_BIN_EXE_quorate")]).current_dir(&folder);
+    let ran = shell.output().unwrap();
+    let verdict = fs::read_to_string(folder.path().join("results/latest/verdict.json"));
+    assert!(verdict.is_ok_and(|it| !it.contains("was removed")), "{ran:?}");
 }
 
 /// Each process serves one operation and then refuses everything, as if it had stayed connected to

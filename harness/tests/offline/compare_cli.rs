@@ -74,7 +74,24 @@ fn compare_explains_a_strong_model_if_the_weakest_violation_is_in_doubt() {
     let reads = [json!([["r", 1, null]]), json!([["r", 1, 0]])];
     write(&bench.path().join("h.jsonl"), &reads.map(|it| (0, "txn", "x", it)));
     let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
-    assert!(text.contains("h.jsonl is not "), "{text}");
+    assert!(text.contains("does not satisfy strong-snapshot-isolation"), "{text}");
+}
+
+#[test]
+fn compare_explains_a_transaction_that_misses_its_own_write() {
+    let bench = tempfile::tempdir().unwrap();
+    write(&bench.path().join("h.jsonl"), &[(0, "txn", "x", json!([["w", 1, 1], ["r", 1, null]]))]);
+    let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
+    assert!(text.contains("h.jsonl does not satisfy "), "{text}");
+}
+
+#[test]
+fn compare_blames_no_model_that_is_undecided() {
+    let bench = tempfile::tempdir().unwrap();
+    let ops = [("write", 1), ("read", 0), ("read", 1)];
+    write(&bench.path().join("h.jsonl"), &ops.map(|(f, value)| (0, f, "x", json!(value))));
+    let text = expect(&quorate(bench.path(), &["compare", "h.jsonl", "--format", "json"]), 0);
+    assert!(!text.contains("implies causal, which is violated"), "{text}");
 }
 
 #[test]

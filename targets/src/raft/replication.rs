@@ -94,7 +94,7 @@ impl<V: Data> Raft<V> {
 
     /// Sends new entries to all followers; a leader that is its own majority commits at once.
     pub(super) fn replicate(&mut self) {
-        for peer in self.peers() {
+        for peer in self.config.peers().collect::<Vec<_>>() {
             self.stream(peer);
         }
         if self.quorum() == 1 {
@@ -122,7 +122,7 @@ impl<V: Data> Raft<V> {
         if let Role::Leader(leader) = &mut self.role {
             leader.rounds.latest += 1;
         }
-        for peer in self.peers() {
+        for peer in self.config.peers().collect::<Vec<_>>() {
             self.heartbeat(peer);
         }
     }

@@ -113,19 +113,18 @@ pub enum ControllerCommand {
 }
 
 /// The time at which a producer gets its answer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Acks {
     /// Immediately.
     None,
     /// When the leader has the message.
     One,
     /// When the message is committed.
-    #[default]
     All,
 }
 
 /// The parameters of the controller, which are constant while a node runs.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Rules {
     pub(super) members: Vec<NodeId>,
     pub(super) partitions: u16,

@@ -93,10 +93,8 @@ impl Stream {
         request: Request,
         cx: &mut Context<'_, Stream>,
     ) {
-        let number = match &request {
-            Request::Send { key, .. } | Request::Poll { key, .. } => self.rules.partition(key),
-            _ => return,
-        };
+        let (Request::Send { key, .. } | Request::Poll { key, .. }) = &request else { return };
+        let number = self.rules.partition(key);
         let part = self.part(number);
         let response = match request {
             Request::Poll { .. } if part.leadership.is_none() => error(true, NOT_LEADER),

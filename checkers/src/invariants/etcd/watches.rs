@@ -62,7 +62,7 @@ pub(super) fn add<'a>(watches: &mut BTreeMap<&'a Value, Watch<'a>>, op: OpView<'
         };
         Some(Change { revision: revision.as_int()?, key, value, is_new: *is_new, previous })
     };
-    let changes = changes.as_list()?.iter().map(change).collect::<Option<_>>()?;
+    let changes = changes.as_list_or_null()?.iter().map(change).collect::<Option<_>>()?;
     let kind = kind.as_str().filter(|kind| matches!(*kind, "key" | "prefix"))?;
     let filter = Filter { key: key.as_str()?, is_prefix: kind == "prefix" };
     let start = start.as_int().map(|start| if start < 0 { 1 } else { start })?;

@@ -263,7 +263,9 @@ fn add_doubts(
     }
     let violated = models(cells, Valid::False);
     for cell in cells.values_mut().filter(|cell| cell.valid == Valid::False) {
-        cell.implied_by = cell.implied_by.filter(|by| violated.contains(by));
+        if cell.implied_by.take_if(|by| !violated.contains(by)).is_some() {
+            cell.why.take_if(|why| why.ends_with("which is violated"));
+        }
     }
 }
 

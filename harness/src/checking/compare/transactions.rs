@@ -39,7 +39,9 @@ pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Resu
 /// Returns the anomaly with the fewest operations, which is the easiest to understand.
 fn smallest(report: &CheckerReport, model: Model) -> Option<Anomaly> {
     let own = report.anomalies.iter().filter(|anomaly| violates(&anomaly.kind, model));
-    own.min_by_key(|anomaly| anomaly.ops.len()).cloned()
+    // A transaction that misses its own write also violates models that allow the other cases.
+    let internal = || report.anomalies.iter().find(|anomaly| anomaly.kind == "internal");
+    own.min_by_key(|anomaly| anomaly.ops.len()).or_else(internal).cloned()
 }
 
 fn cell(report: &CheckerReport, model: Model, valid: Valid, by: Option<Model>) -> Cell {

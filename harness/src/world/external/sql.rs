@@ -89,7 +89,7 @@ impl Level {
 
 /// Returns the isolation level in the query of a URL.
 pub(super) fn level(query: &str) -> Result<Level, UnknownName> {
-    let named = query.split('&').find_map(|pair| pair.strip_prefix("isolation="));
+    let named = query.trim_end().split('&').find_map(|pair| pair.strip_prefix("isolation="));
     let Some(name) = named else { return Ok(Level::Serializable) };
     find_named("isolation level", name, Level::ALL.into_iter(), |level| level.name())
 }

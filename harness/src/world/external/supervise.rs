@@ -79,12 +79,16 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     system::end_with_parent(if args.first { Signal::SIGKILL } else { Signal::SIGTERM })?;
     // Checked afterwards: the parent may have ended before.
     ensure!(args.parent.is_none_or(|parent| parent == parent_id()), "the harness has ended");
-    system::adopt_orphans()?;
+    // Processes that lose their parent become children of this one.
+    #[cfg(target_os = "linux")]
+    nix::sys::prctl::set_child_subreaper(true)?;
     #[expect(unsafe_code, reason = "a process can only do this to itself")]
     // SAFETY: both functions are system calls without memory of their own.
     unsafe {
         command.pre_exec(|| {
-            system::end_with_supervisor()?;
+            // Elsewhere, the supervisor kills the command when it ends.
+            #[cfg(target_os = "linux")]
+            system::end_with_parent(Signal::SIGKILL)?;
             Ok(SigSet::empty().thread_set_mask()?)
         });
     }

@@ -16,16 +16,6 @@ pub(super) fn end_with_parent(signal: Signal) -> nix::Result<()> {
     prctl::set_pdeathsig(signal)
 }
 
-/// Asks the kernel to kill this process, which runs the command, when the supervisor ends.
-pub(super) fn end_with_supervisor() -> nix::Result<()> {
-    end_with_parent(Signal::SIGKILL)
-}
-
-/// Makes processes that lose their parent children of this one.
-pub(super) fn adopt_orphans() -> nix::Result<()> {
-    prctl::set_child_subreaper(true)
-}
-
 /// Gives up the rights of root, except to read all files.
 pub(super) fn become_nobody() -> anyhow::Result<()> {
     let (uid, gid) = shell::nobody();

@@ -22,18 +22,6 @@ pub(super) fn end_with_parent(signal: Signal) -> nix::Result<()> {
     Ok(())
 }
 
-/// Does nothing: the supervisor kills the command when it ends.
-#[expect(clippy::unnecessary_wraps, reason = "as on Linux")]
-pub(super) fn end_with_supervisor() -> nix::Result<()> {
-    Ok(())
-}
-
-/// Does nothing, because only Linux can do this.
-#[expect(clippy::unnecessary_wraps, reason = "as on Linux")]
-pub(super) fn adopt_orphans() -> nix::Result<()> {
-    Ok(())
-}
-
 pub(super) fn become_nobody() -> anyhow::Result<()> {
     anyhow::bail!("this is possible only on Linux; run Quorate as an ordinary user")
 }
