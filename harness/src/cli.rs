@@ -119,8 +119,7 @@ pub fn main() -> ExitCode {
         if matches!(error.downcast_ref(), Some(StartError::Interrupted | StartError::Suspended)) {
             return exit_code(Valid::Unknown);
         }
-        let usage = error.downcast_ref::<UsageError>().is_some();
-        ExitCode::from(if usage { EXIT_USAGE } else { EXIT_FAILURE })
+        ExitCode::from(if error.is::<UsageError>() { EXIT_USAGE } else { EXIT_FAILURE })
     });
     match out::finish() {
         Ok(()) => code,

@@ -121,15 +121,14 @@ pub fn hunt(options: &Options, report: &mut dyn FnMut(&Tally)) -> Result<Tally> 
         if left == 0 || is_over() {
             return Ok(tally);
         }
-        let plans = (tally.runs..tally.runs + left.min(BATCH))
-            .map(|run| {
-                let fresh = parameters::random_plan(&options.fixed, seed(run))?;
-                Ok(match options.strategy {
-                    Strategy::Random => fresh,
-                    Strategy::Novelty => corpus.vary(fresh),
-                })
-            })
-            .collect::<Result<Vec<Plan>>>()?;
+        let mut plans = Vec::new();
+        for run in tally.runs..tally.runs + left.min(BATCH) {
+            let fresh = parameters::random_plan(&options.fixed, seed(run))?;
+            plans.push(match options.strategy {
+                Strategy::Random => fresh,
+                Strategy::Novelty => corpus.vary(fresh),
+            });
+        }
         for (plan, outcome) in plans.iter().zip(batch(tally.runs, &plans, options, &is_over)) {
             let Some(outcome) = outcome else { return Ok(tally) };
             let (is_passed, known) = (outcome.failures.is_empty(), tally.situations.len());

@@ -148,14 +148,9 @@ impl<M: StateMachine, C: Consensus<Value = LogValue<M>>> Node for Replica<M, C> 
 
     fn status(&self) -> Status {
         let leader = self.consensus.leader();
-        Status {
-            role: self.consensus.role().to_owned(),
-            leader,
-            term: self.consensus.term(),
-            commit: self.applied().0,
-            applied: self.applied().0,
-            ready: leader.is_some(),
-        }
+        let (role, term) = (self.consensus.role().to_owned(), self.consensus.term());
+        let applied = self.applied().0;
+        Status { role, leader, term, commit: applied, applied, ready: leader.is_some() }
     }
 }
 

@@ -482,9 +482,8 @@ impl Stream {
         }
         let (group, txns) = (self.group(), &self.controller.machine().txns);
         let dead = group.nodes().into_iter().filter(|node| !is_alive(node));
-        commands.extend(
-            dead.map(|node| ControllerCommand::Leave { members: group.members_on(node), node }),
-        );
+        let leave = |node| ControllerCommand::Leave { members: group.members_on(node), node };
+        commands.extend(dead.map(leave));
         let orphans = txns.open().filter(|(_, node)| !is_alive(node));
         commands
             .extend(orphans.map(|(name, _)| ControllerCommand::EndTxn { name, commits: false }));

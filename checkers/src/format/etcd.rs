@@ -157,10 +157,8 @@ pub fn read<R: Read>(
         builder.push(event).map_err(|it| ReadErrorKind::History(it).at(&origins[file], line))?;
     }
     let note = format!("the watches of the folder client-N appear as client {offset} + N");
-    Ok(ParsedHistory {
-        history: builder.finish(),
-        notes: Vec::from_iter((watches > 0).then_some(note)),
-    })
+    let notes = Vec::from_iter((watches > 0).then_some(note));
+    Ok(ParsedHistory { history: builder.finish(), notes })
 }
 
 /// Passes each JSON object of a text to `add`, with the line on which it begins.

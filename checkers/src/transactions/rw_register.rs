@@ -107,14 +107,8 @@ fn check_key(
             return registers.findings.record_twice(table, id, twice, "written");
         }
     };
-    let mut key = Key {
-        table,
-        id,
-        accesses,
-        versions: vec![Version { value: ValueId::NIL, writer: NONE }],
-        visits: Vec::new(),
-        intermediate,
-    };
+    let versions = vec![Version { value: ValueId::NIL, writer: NONE }];
+    let mut key = Key { table, id, accesses, versions, visits: Vec::new(), intermediate };
     for run in Accesses::runs(accesses) {
         if registers.committed.contains(run[0].txn) {
             key.visit(run, registers, scratch);

@@ -319,11 +319,8 @@ fn print(Findings { tally, took, incomplete }: &Findings, saved: &[SavedFailure]
         outln!("  shards that are missing or were cut short: {}{more}", listed.join(", "));
     }
     if let Some((_, command, why)) = &tally.first_undecided {
-        let runs = text::count(tally.undecided as usize, "run");
-        outln!(
-            "  {runs} could not be decided ({} with too few successes); the first one:",
-            tally.starved
-        );
+        let (runs, starved) = (text::count(tally.undecided as usize, "run"), tally.starved);
+        outln!("  {runs} could not be decided ({starved} with too few successes); the first one:");
         outln!("{}", summary::wrap(why, 4));
         outln!("    {}", style.dim(command));
     }

@@ -30,9 +30,8 @@ impl Input {
             |it: EventView<'_>| it.f().as_str() == "init" && it.value() == history.initial();
         if !history.initial().is_null() && history.nemesis().any(is_setup) {
             if value != *history.initial() {
-                loaded
-                    .notes
-                    .push("`init` sets the initial value, and replaces --initial".to_owned());
+                let note = "`init` sets the initial value, and replaces --initial";
+                loaded.notes.push(note.to_owned());
             }
             history.set_from_start();
             return Ok(());

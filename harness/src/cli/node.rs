@@ -65,9 +65,8 @@ fn node_id(text: &str) -> Result<NodeId, String> {
 }
 
 fn peer(text: &str) -> Result<(NodeId, SocketAddr), String> {
-    let (id, address) = text
-        .split_once('=')
-        .ok_or_else(|| format!("{text:?} is not of the form n2=127.0.0.1:7002"))?;
+    let malformed = || format!("{text:?} is not of the form n2=127.0.0.1:7002");
+    let (id, address) = text.split_once('=').ok_or_else(malformed)?;
     let address =
         address.parse().map_err(|_| format!("{address:?} is not an address with a port"))?;
     Ok((node_id(id)?, address))

@@ -150,9 +150,8 @@ fn print_comparison(comparison: &Comparison, plan: &Plan) {
     if !differences.is_empty() {
         outln!("  {}", style.bold("  invalid      valid  factor of the violation"));
         for difference in differences.iter().take(LISTED_MAX) {
-            let (cases, controls) = (difference.invalid, difference.valid);
-            let (cases, controls) =
-                (format!("{cases} of {invalid}"), format!("{controls} of {valid}"));
+            let cases = format!("{} of {invalid}", difference.invalid);
+            let controls = format!("{} of {valid}", difference.valid);
             let doubt = if difference.is_significant { "" } else { " (perhaps by chance)" };
             outln!("  {cases:>9}  {controls:>9}  {}{}", difference.factors[0], style.dim(doubt));
         }

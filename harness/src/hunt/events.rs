@@ -146,11 +146,8 @@ fn describe_event(event: EventView<'_>, is_in_anomaly: bool) -> String {
         (Process::Nemesis, _) => {
             let outcome = windows::outcome(event).unwrap_or_default();
             let outcome = if outcome == "installed" { "" } else { outcome };
-            let value = if event.f().as_str() == "start-partition" {
-                windows::affected_nodes(event.value())
-            } else {
-                event.value().to_string()
-            };
+            let (value, is_cut) = (event.value(), event.f().as_str() == "start-partition");
+            let value = if is_cut { windows::affected_nodes(value) } else { value.to_string() };
             format!("nemesis   {} {value} {outcome}{error}", event.f()).trim_end().to_owned()
         }
         (process, EventType::Invoke) => {

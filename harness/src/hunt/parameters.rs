@@ -175,10 +175,8 @@ fn draw_options(
     rng: &mut ChaCha8Rng,
     varied: impl Iterator<Item = (&'static str, &'static [&'static str])>,
 ) -> BTreeMap<String, String> {
-    varied
-        .map(|(name, values)| (name.to_owned(), pick(rng, values).to_owned()))
-        .filter(|(_, value)| !value.is_empty())
-        .collect()
+    let drawn = varied.map(|(name, values)| (name.to_owned(), pick(rng, values).to_owned()));
+    drawn.filter(|(_, value)| !value.is_empty()).collect()
 }
 
 fn rare_workload_options(workload: &str, seed: Seed) -> BTreeMap<String, String> {

@@ -59,9 +59,7 @@ pub fn all() -> Result<Vec<Exercise>> {
     for (name, text) in CHAPTERS {
         let chapter: Chapter = toml::from_str(text)
             .with_context(|| format!("the exercises on {name} are malformed"))?;
-        all.extend(
-            chapter.exercise.into_iter().map(|exercise| Exercise { chapter: name, ..exercise }),
-        );
+        all.extend(chapter.exercise.into_iter().map(|it| Exercise { chapter: name, ..it }));
     }
     Ok(all)
 }

@@ -75,13 +75,8 @@ pub(super) async fn play(
     script: &Script,
 ) -> Result<ScriptResult> {
     database.reset().await?;
-    let mut execution = Execution {
-        database,
-        level,
-        sessions: BTreeMap::new(),
-        waiting: BTreeMap::new(),
-        results: Vec::new(),
-    };
+    let (sessions, waiting) = (BTreeMap::new(), BTreeMap::new());
+    let mut execution = Execution { database, level, sessions, waiting, results: Vec::new() };
     // Postpone the steps of sessions that wait for a lock.
     let mut steps: Vec<&Step> = script.steps.iter().collect();
     while !steps.is_empty() {

@@ -43,12 +43,8 @@ pub(super) struct Session {
 impl Session {
     async fn connect(url: &Url, schema: &str) -> Result<Session, SqlError> {
         let connection = Mutex::new(sql::connect(url).await.map_err(masked)?.0);
-        Ok(Session {
-            connection,
-            schema: schema.into(),
-            begin: "begin".into(),
-            name: random_name(),
-        })
+        let name = random_name();
+        Ok(Session { connection, schema: schema.into(), begin: "begin".into(), name })
     }
 
     /// Runs a statement and returns the first column of its result, with spaces between the rows.

@@ -145,9 +145,8 @@ impl Maelstrom {
             }
         }
         for (key, value) in &plan.workload_options {
-            if !OMITTED_OPTIONS.iter().any(|(name, default)| {
-                name == key && default.is_none_or(|default| default == value)
-            }) {
+            let is_omitted = |default| OMITTED_OPTIONS.contains(&(key.as_str(), default));
+            if !is_omitted(None) && !is_omitted(Some(value.as_str())) {
                 flag(&format!("--{key}"), value.clone());
             }
         }

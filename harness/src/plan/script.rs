@@ -98,10 +98,8 @@ impl Generator for ScriptGenerator {
         }
         // The first operation that can start now, or else the first one that is not due yet.
         // Operations whose threads are busy are skipped.
-        let place = self
-            .rest
-            .iter()
-            .position(|next| next.at_ns > passed || allowed.binary_search(&next.thread).is_ok());
+        let is_allowed = |thread: usize| allowed.binary_search(&thread).is_ok();
+        let place = self.rest.iter().position(|it| it.at_ns > passed || is_allowed(it.thread));
         let due = place.map_or(end, |place| self.rest[place].at_ns);
         match place.filter(|_| due <= passed).and_then(|place| self.rest.remove(place)) {
             Some(next) => Next::Op { thread: next.thread, invocation: next.invocation() },

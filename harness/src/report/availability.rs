@@ -106,10 +106,8 @@ fn lanes(history: &History, end: u64) -> Vec<Lane> {
     let mut nodes: Vec<(&str, Answers)> = nodes.into_iter().take(NODES_MAX).collect();
     // n10 comes after n9.
     nodes.sort_by_key(|(name, _)| (name.len(), *name));
-    std::iter::once(("any node", all))
-        .chain(nodes)
-        .map(|(name, answers)| Lane { name: name.to_owned(), gaps: answers.gaps(end) })
-        .collect()
+    let named = std::iter::once(("any node", all)).chain(nodes);
+    named.map(|(name, answers)| Lane { name: name.to_owned(), gaps: answers.gaps(end) }).collect()
 }
 
 /// The answers of a node or of the cluster so far.

@@ -182,11 +182,8 @@ impl Encoder {
         }
         flags |= if event.key().is_some() { flag::KEY } else { 0 };
         flags |= if event.node().is_some() { flag::NODE } else { 0 };
-        let output = if event.value() == op.invoke.value() && !event.value().is_null() {
-            1
-        } else {
-            self.value(event.value())
-        };
+        let is_input = event.value() == op.invoke.value() && !event.value().is_null();
+        let output = if is_input { 1 } else { self.value(event.value()) };
         (flags, span, gap, output, error)
     }
 

@@ -12,20 +12,18 @@ use anyhow::Result;
 /// Returns why a fault is not possible for the nodes of a target file. Changes nothing, so only
 /// [`prepare`] finds out whether disks can lose power.
 pub fn obstacle(fault: FaultKind, file: &TargetFile) -> Option<String> {
+    let because = |why: &str| format!("not possible, because {why}");
     if let Some(site) = &file.site {
-        return remote_obstacle(fault, site, file)
-            .map(|why| format!("not possible, because {why}"));
+        return remote_obstacle(fault, site, file).map(because);
     }
     let uses_data = |node| file.node_commands(node).contains("{data}");
     match fault {
-        _ if !file.starts_nodes() => Some(
-            "not possible, because Quorate did not start this database; use a target file with \
-             `start`"
-                .to_owned(),
-        ),
-        FaultKind::Power if !(1..=file.nodes).any(uses_data) => Some(
-            "not possible, because only {data} can lose power, and no command uses it".to_owned(),
-        ),
+        _ if !file.starts_nodes() => {
+            Some(because("Quorate did not start this database; use a target file with `start`"))
+        }
+        FaultKind::Power if !(1..=file.nodes).any(uses_data) => {
+            Some(because("only {data} can lose power, and no command uses it"))
+        }
         FaultKind::Kill | FaultKind::Pause | FaultKind::Power => None,
         FaultKind::Partition | FaultKind::Packet => lack_of("networks", namespace::test()),
         FaultKind::Clock | FaultKind::Slow => {

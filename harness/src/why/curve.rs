@@ -43,9 +43,8 @@ pub(super) fn measure(
 /// Returns the rise between two points, if it is worth following.
 fn rise(from: Point, to: Point, seeds: u32) -> Option<u32> {
     let rise = to.violations.checked_sub(from.violations)?;
-    (rise > seeds / 4 || rise > seeds / 10 && seeds >= 50)
-        .then_some(rise)
-        .filter(|_| fisher::is_more_often(to.violations, from.violations, seeds))
+    let is_large = rise > seeds / 4 || rise > seeds / 10 && seeds >= 50;
+    (is_large && fisher::is_more_often(to.violations, from.violations, seeds)).then_some(rise)
 }
 
 /// Returns a time between two others, just before or after an event, if there is one.

@@ -117,9 +117,8 @@ fn repeats(folder: &Path, plan: &Plan) -> Result<Vec<(PathBuf, StoredVerdict)>> 
     entries.sort_by_key(|entry| entry.file_name() == folder.file_name());
     let read = |folder: PathBuf| {
         let path = folder.join(file::PLAN);
-        results::parse_plan(&path, results::read(&path))
-            .ok()
-            .filter(|it| test(it) == test(plan))?;
+        let other = results::parse_plan(&path, results::read(&path)).ok();
+        other.filter(|it| test(it) == test(plan))?;
         StoredVerdict::read(&folder).map(|verdict| (folder, verdict))
     };
     Ok(entries.into_iter().rev().filter_map(read).collect())
@@ -199,9 +198,8 @@ impl RecordedRun {
     /// Describes the faults of the run, and what happened near two times and their operations.
     fn factors(&self, times: [u64; 2], ends: Option<[OpView<'_>; 2]>) -> BTreeSet<String> {
         let is_near = |begin: u64, end: u64| {
-            times
-                .iter()
-                .any(|at| begin.saturating_sub(NEAR) <= *at && *at <= end.saturating_add(NEAR))
+            let near = begin.saturating_sub(NEAR)..=end.saturating_add(NEAR);
+            times.iter().any(|at| near.contains(at))
         };
         let mut all = BTreeSet::new();
         for window in &self.windows {

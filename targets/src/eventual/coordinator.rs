@@ -74,12 +74,8 @@ impl OpenWrite {
     }
 
     fn put(&self, id: OperationId, hint: Option<NodeId>) -> Message {
-        Message::Put {
-            id: Some(id),
-            key: self.operation.key.clone(),
-            cell: self.cell.clone(),
-            hint,
-        }
+        let (key, cell) = (self.operation.key.clone(), self.cell.clone());
+        Message::Put { id: Some(id), key, cell, hint }
     }
 }
 
@@ -164,14 +160,9 @@ impl Eventual {
         }
         let token = self.token_of(operation);
         let stamp = self.stamp_above(token, cx);
-        let context = UpdateContext {
-            resolve: self.options.resolve,
-            node: self.config.id,
-            stamp,
-            found,
-            own: self.issued.own.get(&operation.key),
-            token,
-        };
+        let (resolve, node) = (self.options.resolve, self.config.id);
+        let own = self.issued.own.get(&operation.key);
+        let context = UpdateContext { resolve, node, stamp, found, own, token };
         let cell = context.update(&operation.op).map_err(definite)?;
         // The update is recorded before it is sent to any replica.
         let (session, key) = (operation.session, operation.key.clone());

@@ -76,19 +76,17 @@ impl Options {
         let handoff = Duration::from_millis(reader.number("handoff-ms", 500, 1..=10_000));
         // A hint waits while its home is suspected, which can last for several rounds of gossip.
         let gossip = Duration::from_millis(reader.number("gossip-ms", 100, 1..=1000));
+        let resolutions = [
+            ("crdt", Resolve::Crdt),
+            ("vector-clock", Resolve::VectorClock),
+            ("lww", Resolve::Lww),
+        ];
         let options = Options {
             replicas: replicas as usize,
             read_quorum: reader.number("read-quorum", quorum, 1..=replicas) as usize,
             write_quorum: reader.number("write-quorum", quorum, 1..=replicas) as usize,
             sloppy: reader.choice("sloppy", &[("on", true), ("off", false)]),
-            resolve: reader.choice(
-                "resolve",
-                &[
-                    ("crdt", Resolve::Crdt),
-                    ("vector-clock", Resolve::VectorClock),
-                    ("lww", Resolve::Lww),
-                ],
-            ),
+            resolve: reader.choice("resolve", &resolutions),
             virtual_nodes: reader.number("virtual-nodes", 32, 1..=4096),
             patience,
             timeout,

@@ -232,12 +232,8 @@ fn register_answer(op: &Op, cell: Option<&Cell>, mut token: Option<Token>) -> Re
         _ => (None, Vec::new(), None),
     };
     let (value, token) = (value.cloned().unwrap_or_default(), token.map(|token| token.text()));
-    Response::Value {
-        value,
-        siblings: if all.len() > 1 { all } else { Vec::new() },
-        context,
-        token,
-    }
+    let siblings = if all.len() > 1 { all } else { Vec::new() };
+    Response::Value { value, siblings, context, token }
 }
 
 /// Records in a session's token that it has seen a cell and everything that its writers had seen.

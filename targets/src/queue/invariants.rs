@@ -101,11 +101,8 @@ impl Observer<QueueNode> for Invariants {
         self.log.before(view, id, input);
         if let Some(node) = view.node(id) {
             let queues = node.machine();
-            self.before = StateBefore {
-                applied: node.applied(),
-                returned: queues.counts.returned,
-                dead: queues.dead_letters(),
-            };
+            let (returned, dead) = (queues.counts.returned, queues.dead_letters());
+            self.before = StateBefore { applied: node.applied(), returned, dead };
         }
     }
 

@@ -301,14 +301,8 @@ impl Service {
 
     pub(super) fn status(&self) -> Status {
         let entries = self.ledger.entries().len() as u64;
-        Status {
-            role: self.role().to_owned(),
-            leader: None,
-            term: self.fence.round,
-            commit: entries,
-            applied: entries,
-            ready: true,
-        }
+        let (role, term) = (self.role().to_owned(), self.fence.round);
+        Status { role, leader: None, term, commit: entries, applied: entries, ready: true }
     }
 
     fn role(&self) -> &'static str {

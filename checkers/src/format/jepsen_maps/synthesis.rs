@@ -73,15 +73,9 @@ fn has_statuses(drafts: &[Draft]) -> bool {
 
 /// Derives the invocation that `completion` belongs to.
 fn invocation(completion: &Draft, value: Value) -> Draft {
-    Draft {
-        index: None,
-        time: None,
-        kind: EventType::Invoke,
-        value,
-        error: None,
-        extra: vec![("synthetic".into(), Value::Bool(true))],
-        ..completion.clone()
-    }
+    let kind = EventType::Invoke;
+    let extra = vec![("synthetic".into(), Value::Bool(true))];
+    Draft { index: None, time: None, kind, value, error: None, extra, ..completion.clone() }
 }
 
 /// Removes everything from the value of a completion that its invocation cannot contain. Other

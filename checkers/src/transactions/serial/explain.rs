@@ -77,11 +77,8 @@ fn prove(problem: &mut Problem<'_, '_>, model: Goal, depth: usize, options: &Opt
     match saturate(problem, options) {
         Saturation::Cycle(found) => {
             let cycle = cycle_steps(problem, &shown_links(problem, &found));
-            Proof {
-                kind: kind(problem, &found, model),
-                text: format!("{}: a cycle.", problem.registers.reasons(&cycle).join("; ")),
-                cycle,
-            }
+            let text = format!("{}: a cycle.", problem.registers.reasons(&cycle).join("; "));
+            Proof { kind: kind(problem, &found, model), text, cycle }
         }
         Saturation::NoWriter(read) => {
             let read = &problem.pending_reads[read];

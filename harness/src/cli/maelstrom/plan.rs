@@ -109,12 +109,9 @@ fn members(args: &Test) -> Result<Vec<NodeId>> {
         None if names.is_empty() => members_by_default(),
         None => names.into_iter().map(|name| node(name)).collect::<Result<_>>()?,
     };
-    if !(1..=NODES_MAX).contains(&members.len()) {
-        return Err(usage_error(format!(
-            "{} nodes: the number of nodes must be from 1 to {NODES_MAX}",
-            members.len()
-        )));
-    }
+    let count = members.len();
+    let why = format!("{count} nodes: the number of nodes must be from 1 to {NODES_MAX}");
+    ensure!((1..=NODES_MAX).contains(&count), usage_error(why));
     let mut sorted = members.clone();
     sorted.sort_unstable();
     if let Some([twice, ..]) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {

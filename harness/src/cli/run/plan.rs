@@ -81,10 +81,8 @@ fn complete(
     // instead of each of its other operations, except those of `lin-kv`.
     let is_foreign = plan.workload != "lin-kv"
         && workloads::find(&plan.workload).is_ok_and(|it| it.api == workloads::MAELSTROM);
-    if file
-        .as_ref()
-        .is_some_and(|it| plan.workload == "kafka" || is_foreign && it.client_url().is_some())
-    {
+    let has_url = file.as_ref().is_some_and(|it| it.client_url().is_some());
+    if file.is_some() && plan.workload == "kafka" || is_foreign && has_url {
         let fitting = match plan.workload.as_str() {
             "kafka" => "log",
             "txn-list-append" => "append",
@@ -239,9 +237,8 @@ fn draw_faults(plan: &mut Plan, file: Option<&TargetFile>, args: &RunOptions) ->
             Some(why) => missing.entry(why).or_default().push(fault.name()),
         }
     }
-    if !possible.is_empty()
-        && (Duration::from_millis(1)..=plan.nemesis_min).contains(&plan.time_limit)
-    {
+    let is_too_short = (Duration::from_millis(1)..=plan.nemesis_min).contains(&plan.time_limit);
+    if !possible.is_empty() && is_too_short {
         return Err(usage_error(format!(
             "each fault lasts at least {}, so --time-limit must be longer; or lower --nemesis-min",
             duration::format(plan.nemesis_min)

@@ -257,11 +257,9 @@ fn groups(grudge: impl Iterator<Item = (String, Vec<String>)>) -> String {
     {
         return format!("{} | {}", a.join(" "), b.join(" "));
     }
-    let text: Vec<String> = deaf
-        .iter()
-        .map(|(group, to)| format!("{} cannot hear {}", group.join(" "), to.join(" ")))
-        .collect();
-    text.join("; ")
+    let cuts =
+        deaf.iter().map(|(group, to)| format!("{} cannot hear {}", group.join(" "), to.join(" ")));
+    cuts.collect::<Vec<_>>().join("; ")
 }
 
 /// Returns the faults that were active at any time between `begin` and `end`.

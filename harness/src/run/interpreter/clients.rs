@@ -164,9 +164,8 @@ fn is_read(invocation: &Invocation) -> bool {
 fn timestamps_of(answer: &Answer) -> Option<Box<[(Name, Value)]>> {
     let Answer::Outcome(Outcome::Answered(Response::Txn(response))) = answer else { return None };
     let txn::Response::CommittedAt { time, .. } = response else { return None };
-    Some(
-        [timestamps::START, timestamps::COMMIT].map(|name| (name.into(), Value::Int(*time))).into(),
-    )
+    let names = [timestamps::START, timestamps::COMMIT];
+    Some(names.map(|name| (name.into(), Value::Int(*time))).into())
 }
 
 impl Slot {
