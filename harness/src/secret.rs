@@ -275,7 +275,7 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let value = rest.trim_start_matches([' ', '\t', '=', ':']);
         let separator = &rest[..rest.len() - value.len()];
         // The flags of Go have one dash, as have switches and the end of `{node}-token`.
-        let may_be_flag = text[..begin].ends_with(char::is_whitespace) && !value.starts_with('-');
+        let may_be_flag = !text[..begin].ends_with(['}', ')']) && !value.starts_with('-');
         let is_flag = name.starts_with(if may_be_flag { "-" } else { "--" });
         let is_argument = is_flag || ["requirepass", "masterauth"].contains(&name);
         let is_assigned = separator.contains(['=', ':']);
@@ -359,6 +359,7 @@ mod tests {
             ),
             ("SSHPASS=a db -password b --passphrase c", "SSHPASS=* db -password * --passphrase *"),
             ("db \\\n\t-password a --token\tb", "db \\\n\t-password * --token\t*"),
+            ("-password a '-token' b", "-password * '-token' *"),
             ("user=b pass=c", "user=b pass=*"),
             ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),
         ] {

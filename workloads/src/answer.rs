@@ -89,9 +89,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     match (workload, sent.f.as_str()) {
         ("feed", "append") if is_refused() => return Err(format!("null or a position; {FAIL}")),
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
-        ("once", "request")
-            if is(&|it| it.has_error() || *it.get("success").unwrap_or(it) == false.into()) =>
-        {
+        ("once", "request") if is(&|it| it.has_error() || *it == false.into()) => {
             return Err(format!("an answer; {FAIL}"));
         }
         ("once", "request") => return Ok(returned.unwrap_or_default()),
@@ -193,11 +191,10 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 63] = [
+    const ANSWERS: [Row; 62] = [
         ("lock", "acquire", "3", "[]", Err("must be `fail`")),
         ("g2", "insert", "3", "[]", Err("must be `fail`")),
         ("set", "remove", "3", "[]", Err("must be `fail`")),
-        ("once", "request", "1", r#"{"success":false}"#, Err("must be `fail`")),
         ("once", "request", "1", r#"{"declined":false}"#, Ok(r#"{"declined":false}"#)),
         ("once", "request", "1", "false", Err("must be `fail`")),
         ("g-set", "read", "null", r#"["5"]"#, Err("a list of whole numbers")),

@@ -112,7 +112,9 @@ impl History {
         let mut others = changes.filter_map(|op| op.output()).peekable();
         let is_unlike = |it: &Value| it.kind() != value.kind() || *it == Value::Int(1);
         match result.as_items() {
-            _ if matches!(result, Value::Bool(false) | Value::Int(..0)) || result.has_error() => {
+            _ if matches!(result.items_or_self(), [Value::Bool(false) | Value::Int(..0)])
+                || result.has_error() =>
+            {
                 false
             }
             _ if others.peek().is_some() && others.all(|it| it == result) => true,

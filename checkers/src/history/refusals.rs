@@ -72,13 +72,8 @@ impl History {
         let initial = self.initial_items().filter(|_| *self.initial() != false.into());
         let stored = stored.chain(initial.flat_map(Value::items_or_self));
         let forms = LazyCell::new(|| stored.filter_map(error_form).collect::<BTreeSet<_>>());
-        let (mut used, mut late_inits, mut with_rows) =
-            (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-        for op in
-            self.ops().filter(|op| op.outcome != EventType::Fail && !ASKS.contains(&op.verb()))
-        {
-            let has_rows = |it: &Value| it != op.input() && matches!(it.as_list(), Some([_, ..]));
-            with_rows.extend(op.output().is_some_and(has_rows).then(|| op.f()));
+        let (mut used, mut late_inits) = (BTreeSet::new(), BTreeSet::new());
+        for op in updates().filter(|op| op.outcome != EventType::Fail) {
             if op.f().as_str() != "init" {
                 used.insert(op.key());
             } else if used.contains(&op.key()) || !self.initial().is_null() {
@@ -91,10 +86,6 @@ impl History {
                 result.has_error() && error_form(result).is_some_and(|it| !forms.contains(&it))
             }
             Some(result @ Value::Int(..0)) if op.verb() == "remove" => result != op.input(),
-            // `RETURNING` gives no row for a change that had no effect.
-            Some(Value::List(rows)) if rows.is_empty() && (adds(op) || op.verb() == "remove") => {
-                with_rows.contains(op.f()) && op.output() != Some(op.input())
-            }
             Some(Value::Null) if adds(op) || sets(op) => {
                 names.contains(op.f())
                     || !names.is_empty()
@@ -121,6 +112,7 @@ impl History {
         let is_counter = self.ops().any(found);
         let mut unclear = self.unclear_words(is_counter);
         unclear.extend(if is_counter { self.unclear_bits() } else { Vec::new() });
+        unclear.extend(self.missing_rows());
         let statuses: BTreeSet<_> = unclear.iter().map(|(_, status)| *status).collect();
         let bit = |(at, status): (usize, _)| (status, 1_usize << at.min(STATUSES_MAX - 1));
         let bits: BTreeMap<&Value, _> = statuses.into_iter().enumerate().map(bit).collect();
@@ -136,6 +128,19 @@ impl History {
             Some((self.with_events(events.into_iter()), refused.next()?.0))
         };
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
+    }
+
+    /// Returns the adds and removes that returned no row, if others return their argument in one.
+    /// `RETURNING` does so for a change that had no effect.
+    fn missing_rows(&self) -> impl Iterator<Item = (OpView<'_>, &Value)> {
+        let changes = self.ops().filter(|op| ADDS.contains(&op.verb()) || op.verb() == "remove");
+        let rows = changes.filter_map(|op| Some((op, op.output()?)));
+        let rows = rows.filter(|(op, it)| it.as_list().is_some() && *it != op.input());
+        let (own, others): (Vec<_>, Vec<_>) = rows.partition(|(op, it)| it.cell() == op.input());
+        let names: BTreeSet<_> = own.iter().map(|(op, _)| op.f()).collect();
+        others
+            .into_iter()
+            .filter(move |(op, it)| it.is_empty_collection() && names.contains(op.f()))
     }
 
     /// Returns the history in which adds and removes return the only items of their rows, unless
@@ -163,7 +168,9 @@ impl History {
         let answers: Vec<_> = answers.collect();
         let mut events = (!answers.is_empty() && !self.is_run()).then(|| self.events().to_vec())?;
         for (end, (first, rest)) in answers {
-            first.as_pair().filter(|(_, changes)| changes.is_empty_collection())?;
+            first
+                .as_pair()
+                .filter(|(_, changes)| changes.is_null() || changes.is_empty_collection())?;
             events[end.0 as usize].value = Value::list(rest);
         }
         Some(self.with_events(events.into_iter()))

@@ -166,8 +166,13 @@ impl<'a> Request<'a> {
                 results: items(output, "results")?,
             }),
         };
-        let lacks_results = |it: Answer<'_>| matches!(&action, Action::Txn(txn) if it.results.len() < txn.branches[usize::from(it.is_else)].len());
-        (!answer.is_some_and(lacks_results)).then_some(Request { op, action, answer })
+        // Only the results of an empty branch may be omitted.
+        if let (Action::Txn(txn), Some(answer)) = (&action, answer)
+            && !txn.branches[usize::from(answer.is_else)].is_empty()
+        {
+            op.output()?.get("results")?.as_list()?;
+        }
+        Some(Request { op, action, answer })
     }
 
     /// Returns the keys that a successful transaction changed, with their values.

@@ -269,7 +269,9 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
     // Unless one of them writes or releases, all may have been refused. A name may be the holder's.
     let tried: BTreeSet<_> = done.iter().map(|(_, op)| op.process()).collect();
     let has_held = |op: &OpView<'_>| {
-        let is_done = |it: &Value| it == op.input() || it.cell().is_ok() || !is_code(it);
+        let is_done = |it: &Value| {
+            op.verb() == "write" || it == op.input() || it.cell().is_ok() || !is_code(it)
+        };
         matches!(op.verb(), "release" | "write")
             && (op.outcome != EventType::Fail && success(op) != Some(false))
             && (!has_timeout || op.output().is_some_and(is_done))
@@ -329,7 +331,7 @@ pub(super) fn have_two_answers(
 /// Checks whether a result is a word or a number up to 0, or a row with these or with nothing.
 /// Revisions and identifiers differ from each other without being refusals.
 pub(super) fn is_code(result: &Value) -> bool {
-    let cell = result.cell();
+    let cell = result.as_list().map_or(result, |_| result.cell());
     matches!(cell, Value::Int(..=0))
         || result.as_list().is_some() && matches!(cell, Value::Null | Value::Bool(false))
         || cell.as_str().is_some_and(|it| !it.contains(char::is_numeric))

@@ -263,9 +263,8 @@ fn add_doubts(
     }
     let violated = models(cells, Valid::False);
     for cell in cells.values_mut().filter(|cell| cell.valid == Valid::False) {
-        if cell.implied_by.take_if(|by| !violated.contains(by)).is_some() {
-            cell.why.take_if(|why| why.ends_with("which is violated"));
-        }
+        let is_void = cell.implied_by.take_if(|by| !violated.contains(by)).is_some();
+        cell.why.take_if(|why| is_void && why.ends_with("which is violated"));
     }
 }
 

@@ -46,7 +46,7 @@ struct Inner {
     file: TargetFile,
     options: BTreeMap<String, String>,
     /// The files that `start` and `client` name, if they existed before the run.
-    scripts: Mutex<Vec<PathBuf>>,
+    scripts: Vec<PathBuf>,
     places: Vec<Place>,
     /// The disks of nodes that can lose power.
     disks: BTreeMap<NodeId, Disk>,
@@ -103,9 +103,12 @@ impl Inner {
         let commands = members.iter().map(|node| file.commands(node.0));
         let templates = commands.flat_map(|it| [it.start, it.client]).flatten();
         let commands: Vec<_> = templates.map(|it| fill(&it, &options)).collect();
-        let paths = commands.iter().flat_map(|it| words(it)).map(|word| file.folder.join(word));
+        // A command may remove a stale lock.
+        let parts = commands.iter().flat_map(|it| it.split([';', '&', '\n']));
+        let parts = parts.filter(|it| !it.trim_start().starts_with("rm "));
+        let paths = parts.flat_map(words).map(|word| file.folder.join(word));
         Ok(Inner {
-            scripts: Mutex::new(paths.filter(|path| path.is_file()).collect()),
+            scripts: paths.filter(|path| path.is_file()).collect(),
             scratch,
             shell: Shell { unprivileged: file.starts_nodes() },
             file,
@@ -251,7 +254,7 @@ impl Deployment {
 
     /// Fails if commands can no longer run, or the agents are out of reach.
     pub fn check_reach(&self) -> Result<()> {
-        if let Some(gone) = locked(&self.0.scripts).iter().find(|path| !path.exists()) {
+        if let Some(gone) = self.0.scripts.iter().find(|path| !path.exists()) {
             anyhow::bail!("{} was removed during the run", gone.display());
         }
         self.fleet().map_or(Ok(()), |fleet| fleet.check_reach(|node| self.is_down(node)))
@@ -278,8 +281,6 @@ impl Deployment {
 
     /// From now on, restarted nodes are ready when this probe says so.
     pub fn set_probe(&self, probe: Probe) {
-        // The nodes serve without the files that are gone by now, such as stale locks.
-        locked(&self.0.scripts).retain(|path| path.exists());
         // A second probe would do the same.
         let _ = self.0.probe.set(probe);
     }
