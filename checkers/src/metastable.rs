@@ -94,7 +94,7 @@ pub fn is_answered(op: &OpView<'_>) -> bool {
 }
 
 /// Checks whether an operation failed without showing whether the system served it.
-pub fn is_unclear(op: &OpView<'_>) -> bool {
+pub(crate) fn is_unclear(op: &OpView<'_>) -> bool {
     let is_outage = |label: String| OUTAGES.iter().any(|ending| label.ends_with(ending));
     let label = || op.error_label().map(str::to_lowercase);
     op.outcome == EventType::Fail && !is_answered(op) && !label().is_some_and(is_outage)

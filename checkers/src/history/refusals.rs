@@ -136,7 +136,8 @@ impl History {
         let changes = self.ops().filter(|op| ADDS.contains(&op.verb()) || op.verb() == "remove");
         let rows = changes.filter_map(|op| Some((op, op.output()?)));
         let rows = rows.filter(|(op, it)| it.as_list().is_some() && *it != op.input());
-        let (own, others): (Vec<_>, Vec<_>) = rows.partition(|(op, it)| it.cell() == op.input());
+        let (own, others): (Vec<_>, Vec<_>) =
+            rows.partition(|(op, it)| it.cell() == op.input().cell());
         let names: BTreeSet<_> = own.iter().map(|(op, _)| op.f()).collect();
         others
             .into_iter()

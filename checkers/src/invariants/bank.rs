@@ -256,18 +256,11 @@ fn check_read(
 ) -> Option<i128> {
     let end = op.complete.unwrap_or(op.invoke).index;
     let explain = |what: String| format!("{what}. This is the result of {}.", describe(&op));
-    let is_nested = |it: &(Value, Value)| it.1.as_items().is_some() || it.1.as_map().is_some();
-    let Some(balances) = balances_of(balances).filter(|it| !it.iter().any(is_nested)) else {
+    let is_balance = |it: &(Value, Value)| it.1.is_null() || it.1.is_number();
+    let Some(balances) = balances_of(balances).filter(|it| it.iter().all(is_balance)) else {
         findings.undecided(|| format!("event {end} returned {balances} instead of balances"));
         return None;
     };
-    if let Some((account, it)) =
-        balances.iter().find(|it| !it.1.is_null() && it.1.as_int().is_none())
-    {
-        let what = || format!("event {end} shows {it} in account {account}");
-        findings.undecided(|| what() + ", which is not a 64-bit integer");
-        return None;
-    }
     if may_be_empty && balances.iter().all(|(_, balance)| *balance == Value::Null) {
         return None;
     }
@@ -283,7 +276,11 @@ fn check_read(
             let why = || explain(format!("A read shows account {account}, which does not exist"));
             findings.add("unexpected-key", [op], why);
         }
-        let amount = balance.as_int()?;
+        let Some(amount) = balance.as_int() else {
+            let what = || format!("event {end} shows {balance} in account {account}");
+            findings.undecided(|| what() + ", which is not a 64-bit integer");
+            return None;
+        };
         if amount < 0 && bank.negative != Some(true) {
             let hint = match bank.negative {
                 None => " If the bank allows this, pass `--workload-opt negative-balances=yes`.",

@@ -270,7 +270,10 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
     let tried: BTreeSet<_> = done.iter().map(|(_, op)| op.process()).collect();
     let has_held = |op: &OpView<'_>| {
         let is_done = |it: &Value| {
-            op.verb() == "write" || it == op.input() || it.cell().is_ok() || !is_code(it)
+            op.verb() == "write" && it.as_str().is_some()
+                || it == op.input()
+                || it.cell().is_ok()
+                || !is_code(it)
         };
         matches!(op.verb(), "release" | "write")
             && (op.outcome != EventType::Fail && success(op) != Some(false))

@@ -478,7 +478,9 @@ fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value]
     let is_known =
         |(field, _): &(Value, Value)| known.split(' ').any(|it| field.as_str() == Some(it));
     let may_omit = |all: &&[_]| {
-        value.get(name).is_some() || matches!(name, "moves" | "repeats") || all.iter().all(is_known)
+        value.get(name).or(value.get("accounts")).is_some()
+            || matches!(name, "moves" | "repeats")
+            || all.iter().all(is_known)
     };
     let items = value.as_map().filter(may_omit).and(items.map_or(Some(&[][..]), Value::as_items));
     items.ok_or_else(|| malformed(op, &format!("a map with a list of {name}")))

@@ -9,7 +9,7 @@ use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
 use quorate_checkers::verdict::{Valid, Verdict};
-use quorate_checkers::{checker::STATS, final_phase, metastable::is_unclear};
+use quorate_checkers::{checker::STATS, final_phase, history::OpView};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -62,11 +62,11 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 }
 
 /// Checks whether all recorded operations began before the final phase, and one was answered or
-/// refused by then, if there are any. An outage is no refusal.
+/// aborted by then, if there are any.
 fn serves_load(FinishedRun { plan, history, .. }: &FinishedRun) -> bool {
     let end = final_phase::begin(history).map(|event| event.index);
     let load: Vec<_> = history.ops().filter(|op| Some(op.invoke.index) < end).collect();
-    let is_served = |op| is_answered(op) || is_unclear(op);
+    let is_served = |op: &OpView<'_>| is_answered(op) || op.error_label() == Some("aborted");
     load.len() >= plan.script.as_ref().map_or(0, |script| script.operations.len())
         && (load.is_empty() || load.iter().any(|op| is_served(op) && op.end() < end))
 }

@@ -140,7 +140,8 @@ fn a_script_that_is_removed_is_no_outage() {
 #[test]
 fn a_file_that_start_removes_is_not_missed() {
     let folder = tempfile::tempdir().unwrap();
-    let file = "start = 'rm -f stale.lock; exec sleep 999'\nready = '! test -e stale.lock'
+    let file = "start = '[ -f stale.lock ] && /bin/rm stale.lock; exec sleep 999'
+        ready = '! test -e stale.lock'
         client = 'exec sh client.sh'\nworkload_options = { write = 0, cas = 0 }";
     for (name, text) in [("a.toml", file), ("client.sh", ALWAYS_OK), ("stale.lock", "")] {
         fs::write(folder.path().join(name), text).unwrap();

@@ -177,8 +177,9 @@ pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
         [only] => it.is_null() || only.is_ok() || *only == Value::Bool(true) && !may_write_true,
         _ => false,
     };
-    // The error of a write counts as a timeout. That of a `cas` may be a definite refusal.
-    let outcome = if op.verb() == "write" { op.counted_outcome() } else { op.outcome };
+    // The error of a write counts as a timeout. Other results may be definite refusals.
+    let has_error = op.verb() == "write" && op.output().is_some_and(|it| it.get("error").is_some());
+    let outcome = if has_error { op.counted_outcome() } else { op.outcome };
     match op.complete.filter(|end| outcome == EventType::Ok || is_pair(end.value())) {
         Some(end) if !is_status(end.value()) && end.value() != op.input() => Err(format!(
             "the {} at index {} was invoked with {}, but event {} completes it with {}: it is \

@@ -104,9 +104,11 @@ impl Inner {
         let templates = commands.flat_map(|it| [it.start, it.client]).flatten();
         let commands: Vec<_> = templates.map(|it| fill(&it, &options)).collect();
         // A command may remove a stale lock.
-        let parts = commands.iter().flat_map(|it| it.split([';', '&', '\n']));
-        let parts = parts.filter(|it| !it.trim_start().starts_with("rm "));
-        let paths = parts.flat_map(words).map(|word| file.folder.join(word));
+        let removes = |part: &&str| words(part).any(|it| it.rsplit('/').next() == Some("rm"));
+        let parts = commands.iter().flat_map(|it| it.split([';', '&', '|', '\n']));
+        let stale: Vec<_> = parts.filter(removes).flat_map(words).collect();
+        let names = commands.iter().flat_map(|it| words(it)).filter(|it| !stale.contains(it));
+        let paths = names.map(|name| file.folder.join(name));
         Ok(Inner {
             scripts: paths.filter(|path| path.is_file()).collect(),
             scratch,
