@@ -187,7 +187,7 @@ pub(super) fn malformed(op: &OpView<'_>, findings: &mut Findings) {
 
 /// Returns the pairs that a put wrote.
 fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
-    value.as_list_or_null()?.iter().map(Value::as_pair).collect()
+    value.as_list()?.iter().map(Value::as_pair).collect()
 }
 
 fn has_distinct_keys(pairs: &[Pair<'_>]) -> bool {
