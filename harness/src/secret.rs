@@ -276,8 +276,11 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let separator = &rest[..rest.len() - value.len()];
         // The flags of Go have one dash, as have switches and the end of `{node}-token`.
         let may_be_flag = !text[..begin].ends_with(['}', ')']) && !value.starts_with('-');
-        let is_flag = name.starts_with(if may_be_flag { "-" } else { "--" });
-        let is_argument = is_flag || ["requirepass", "masterauth"].contains(&name);
+        let word = text[..end].rsplit(|c| !is_inner(c) && c != '.').next().unwrap_or(name);
+        let word = word.trim_start_matches('.');
+        let is_flag = word.starts_with("--") || may_be_flag && word.starts_with('-');
+        let is_sql = name.eq_ignore_ascii_case("password") && value.starts_with('\'');
+        let is_argument = is_flag || is_sql || ["requirepass", "masterauth"].contains(&name);
         let is_assigned = separator.contains(['=', ':']);
         if !is_assigned && (!is_argument || separator.is_empty()) {
             continue;
@@ -361,6 +364,8 @@ mod tests {
             ("db \\\n\t-password a --token\tb", "db \\\n\t-password * --token\t*"),
             ("-password a '-token' b", "-password * '-token' *"),
             ("user=b pass=c", "user=b pass=*"),
+            ("db --server.password a -db.token b", "db --server.password * -db.token *"),
+            ("CREATE USER u PASSWORD 'a b'", "CREATE USER u PASSWORD '*'"),
             ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),
         ] {
             let shown = hide(text);

@@ -51,7 +51,7 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
             Some(bad) if is_lossy => Err((at, ReadErrorKind::NotUtf8 { column: from + bad + 1 })),
             _ => Ok(()),
         };
-        if let Some((_, map)) = line.split_once(FIELDS) {
+        if let Some((_, map)) = line.split_once(FIELDS).filter(|it| event_begin(it.0).is_none()) {
             check_data(0, line.len())?;
             fields = Scanner::new(map).next().ok().flatten();
             continue;
@@ -118,7 +118,9 @@ fn event_begin(line: &str) -> Option<usize> {
     let is_type =
         |word: &str| is_keyword(word) || is_name(word) && (is_whole || word.starts_with(':'));
     let second = rest.split_whitespace().next();
-    if is_process && second.is_some_and(is_type)
+    // A type in capitals is an error, and must not vanish in the text of the error before it.
+    let is_capital = |word: &str| line.starts_with(first) && is_name(&word.to_ascii_lowercase());
+    if is_process && second.is_some_and(|word| is_type(word) || is_capital(word))
         || second == Some(":invoke") && line.starts_with(first)
     {
         return Some(0);

@@ -172,7 +172,9 @@ impl<'a> Request<'a> {
         {
             op.output()?.get("results")?.as_list()?;
         }
-        Some(Request { op, action, answer })
+        // Go writes an empty value as `null`, which would look like a wrong one.
+        let mut rows = answer.iter().flat_map(Answer::rows);
+        rows.all(|row| row.get(1) != Some(&Value::Null)).then_some(Request { op, action, answer })
     }
 
     /// Returns the keys that a successful transaction changed, with their values.

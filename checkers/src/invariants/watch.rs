@@ -96,6 +96,8 @@ struct Attempts<'a> {
     used: usize,
     failed: Option<OpView<'a>>,
     has_succeeded: bool,
+    /// Whether a successful put of the pair returned no pairs.
+    is_omitted: bool,
 }
 
 /// Checks whether watches report each change once, in order and without gaps.
@@ -247,6 +249,9 @@ impl<'a> Store<'a> {
             let asked = BTreeSet::from_iter(asked);
             written.iter().all(|pair| asked.contains(pair)).then_some(())?;
             self.has_parts |= (1..asked.len()).contains(&written.len());
+            for pair in asked.into_iter().filter(|_| written.is_empty()) {
+                self.attempts.entry(pair).or_default().is_omitted = true;
+            }
         }
         if !written.is_empty() {
             self.repeated = self.repeated.or(self.puts.insert(revision, op).and(Some(revision)));
@@ -291,11 +296,13 @@ impl<'a> Store<'a> {
                 || format!("{}, but the put of this revision did not write {key}.", what());
             return findings.add("unexpected-change", [*put, by], explain);
         }
-        let Attempts { crashed, used, failed, has_succeeded } =
+        let Attempts { crashed, used, failed, has_succeeded, is_omitted } =
             self.attempts.entry((key, value)).or_default();
         let is_early = self.puts.first_key_value().is_none_or(|(first, _)| revision < *first);
         let is_refused = failed.is_some() && crashed.is_empty() && !*has_succeeded;
-        if !is_early || self.is_complete || is_refused {
+        if *is_omitted && crashed.is_empty() && self.puts.is_empty() && !self.is_complete {
+            findings.undecided(|| "no put returned the pairs that it wrote; record them".into());
+        } else if !is_early || self.is_complete || is_refused {
             let next = crashed.get(*used).copied();
             let Some(put) = next.filter(|put| !by.precedes(put)) else {
                 let explain = || format!("{}, but no put can have written it.", what());

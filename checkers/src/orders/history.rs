@@ -478,7 +478,8 @@ fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value]
     let is_known =
         |(field, _): &(Value, Value)| known.split(' ').any(|it| field.as_str() == Some(it));
     let may_omit = |all: &&[_]| {
-        value.get(name).or(value.get("accounts")).is_some()
+        items.is_some()
+            || value.get(name).or(value.get("accounts")).is_some() && value.get("message").is_none()
             || matches!(name, "moves" | "repeats")
             || all.iter().all(is_known)
     };

@@ -81,7 +81,9 @@ fn apply_answer(event: &mut Event, answer: Value) {
         (_, Value::Null) if keeps_null => event.value = Value::Null,
         // Without a result, the completion repeats the argument, as usual in histories.
         ("cas", Value::Bool(true)) | (_, Value::Null) => {}
-        ("add" | "insert" | "remove" | "delete" | "contains", result @ Value::Bool(_)) => {
+        ("add" | "insert" | "remove" | "delete" | "contains", result @ Value::Bool(_))
+            if usual != "write" =>
+        {
             event.value = Value::list([std::mem::take(&mut event.value), result]);
         }
         (_, answer) => event.value = answer,

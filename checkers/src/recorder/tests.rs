@@ -126,6 +126,8 @@ fn objects_accept_the_return_values_of_their_methods() {
     let set = [call("add", &one(), &yes), call("remove", &one(), &yes)];
     assert!(right(&[&set[..], &[call("contains", &one(), &no)]].concat()));
     assert!(!right(&[&set[..], &[call("contains", &one(), &yes)]].concat()));
+    let deleted = [call("write", &one(), &none), call("delete", &none, &yes)];
+    assert!(right(&[&deleted[..], &[call("read", &none, &none)]].concat()));
     let grown = |seen: Value| [call("add", &one(), &yes), call("read", &none, &seen)];
     assert!(right(&grown(vec![1].into())) && !right(&grown(Vec::<u8>::new().into())));
     let counted = |sum: i64| [call("add", &one(), &one()), call("read", &none, &sum.into())];

@@ -49,6 +49,8 @@ use std::cell::LazyCell;
 const STEPS_FEW: u64 = 1_000;
 /// The average number of possible writers of a read from which the stronger model is tried first.
 const SOURCES_MANY: usize = 8;
+/// The same for the number of sessions, each of which needs an entry in every vector clock.
+const SESSIONS_MANY: usize = 1_000;
 /// The maximum number of attempts at an order that agrees with real time, and of transactions that
 /// one attempt moves back in time.
 const STRICT_ATTEMPTS_MAX: usize = 8;
@@ -249,7 +251,8 @@ fn decide_in_stages(
 ) -> (Decision, Effort) {
     let strict = || Some((Decision::Possible, strict()?));
     let few = few_steps(registers, options);
-    let first = is_ambiguous(registers).then(strict).flatten();
+    let is_costly = registers.sessions() > SESSIONS_MANY || is_ambiguous(registers);
+    let first = is_costly.then(strict).flatten();
     match first.unwrap_or_else(|| decide(registers, goal, &few)) {
         (Decision::Open, _) if options.steps > few.steps => {
             strict().unwrap_or_else(|| decide(registers, goal, options))

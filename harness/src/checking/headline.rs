@@ -147,7 +147,8 @@ pub fn answer(verdict: &Verdict, requested: &[String]) -> Option<String> {
     }
     let of = |wanted: Valid| -> Vec<String> {
         let names = requested.iter().filter(|name| verdict.models.get(*name) == Some(&wanted));
-        names.map(|name| text::label(name)).collect()
+        let mut seen = BTreeSet::new();
+        names.filter(|name| seen.insert(*name)).map(|name| text::label(name)).collect()
     };
     let (kept, broken) = (of(Valid::True), of(Valid::False));
     match verdict.valid {

@@ -64,7 +64,8 @@ pub struct Args {
     /// Threads that check keys in parallel [default: one per core]
     #[arg(long, value_name = "N")]
     threads: Option<usize>,
-    /// Shrink a failing history and write it to this file. `-` prints it instead of the verdict
+    /// Shrink a failing history and write it to this file as JSON lines. `-` prints it instead of
+    /// the verdict
     #[arg(long, value_name = "FILE")]
     minimal: Option<PathBuf>,
     /// Write an HTML report to this file. `-` prints it instead of the verdict
@@ -272,6 +273,10 @@ fn write_minimal(
     let mut how = named.map(|it| format!(" with --model {}", it.name())).unwrap_or_default();
     if claims.guarantees.contains(&&checker::CAUSAL_REVERSE) && !claims.has_stale_reads {
         how.push_str(" with --workload causal-reverse --model strict-serializable");
+    }
+    if claims.variant != Variant::Plain {
+        let name = claims.variant.name().trim_end_matches("-linearizable");
+        how.extend([if how.is_empty() { " with" } else { "" }, " --variant ", name]);
     }
     let (kept, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
     if deadline.left().is_zero() {

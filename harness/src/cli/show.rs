@@ -63,15 +63,14 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         ensure!(process.parse::<u64>().is_ok(), usage_error(why));
     }
     let mut loaded = load::load(&args.results, args.run.as_deref(), args.input.from)?;
+    let filters = [&args.key, &args.process, &args.f, &args.kind];
+    let selects = args.around.is_some() || filters.into_iter().any(Option::is_some);
+    if !selects {
+        loaded.history.apply_setup();
+    }
     args.input.apply(&mut loaded)?;
     loaded.print_notes();
-    let filters = [&args.key, &args.process, &args.f, &args.kind];
-    if args.around.is_some() || filters.into_iter().any(Option::is_some) {
-        print_events(args, &loaded.history)?;
-    } else {
-        loaded.history.apply_setup();
-        print_verdict(args, &loaded)?;
-    }
+    if selects { print_events(args, &loaded.history) } else { print_verdict(args, &loaded) }?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -304,6 +304,7 @@ fn errors_in_target_files_are_reported_before_the_load() {
             &["taken", "all addresses", "change the port"],
         ),
         (format!("{sleeps}client = 'c {{ip}}:{{port}}'\noptions.port = {port}"), &["taken"]),
+        (format!("{sleeps}client = 'http://{{first}}:{port}'"), &["taken"]),
         (format!("start = 'no-such-db'\nrestart = true\n{client}"), &["n1", "exit status: 127"]),
         (format!("start = '/dev/null'\nrestart = true\n{client}"), &["n1", "exit status: 126"]),
         // The node ends after it counted as ready, and while the client still waits for it.

@@ -4,9 +4,9 @@
 //! the writes that were made before it *began*. A rewrite is a single write: it becomes durable
 //! completely or not at all.
 //!
-//! A torn last record is cut off, as in the real host's journal. After a failed sync, the contents
-//! of the disk are unknown, so the node has to stop (Rebello et al., "Can Applications Recover from
-//! fsync Failures?", USENIX ATC 2020). It also stops when the disk is full.
+//! A torn record counts as lost, because the real host's journal cuts it off. After a failed sync,
+//! the contents of the disk are unknown, so the node has to stop (Rebello et al., "Can Applications
+//! Recover from fsync Failures?", USENIX ATC 2020). It also stops when the disk is full.
 
 use super::time::{Delay, Nanos, Ppm, below};
 use rand::Rng;
@@ -20,7 +20,7 @@ use std::collections::VecDeque;
 pub enum Survival {
     /// None.
     Nothing,
-    /// A random number of the oldest writes. The next write may be torn.
+    /// A random number of the oldest writes.
     Prefix,
     /// All of them.
     Everything,
@@ -198,10 +198,7 @@ impl<R: Clone> Disk<R> {
     pub(super) fn on_power_failure(&mut self) -> usize {
         match self.behaviour.survival {
             Survival::Nothing => {}
-            Survival::Prefix => {
-                self.make_some_durable();
-                self.tear_next_write();
-            }
+            Survival::Prefix => self.make_some_durable(),
             Survival::Everything => self.make_durable(u64::MAX),
         }
         self.discard_unsynced()
@@ -218,16 +215,6 @@ impl<R: Clone> Disk<R> {
         let word = self.rng.next_u64();
         let choices = self.unsynced.len() as u64 + 1;
         self.make_durable(below(choices, word));
-    }
-
-    /// With probability 1/2, leaves half of the next write on disk, which the next boot would
-    /// cut off. Half of a rewrite is a file that was never renamed and is ignored.
-    fn tear_next_write(&mut self) {
-        if self.rng.next_u64() & 1 == 0
-            && let Some(Write::Append(_)) = self.unsynced.front()
-        {
-            self.unsynced.pop_front();
-        }
     }
 
     fn discard_unsynced(&mut self) -> usize {

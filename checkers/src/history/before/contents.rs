@@ -71,7 +71,13 @@ pub(super) fn without_old_feeds(history: &History) -> Option<(History, Value)> {
     let old = feeds.iter().filter_map(|feed| {
         let new = feed.sightings.iter().find(|seen| appended.contains(&(feed.key, seen.event)));
         let passed = feed.polls.iter().map(|poll| poll.after);
-        let positions = feed.sightings.iter().map(|seen| seen.position).chain(passed);
+        // If nobody polled its beginning, the appends without a position may not fill it.
+        let unplaced = |op: &OpView<'_>| op.output().and_then(|it| it.get("position")).is_none();
+        let unplaced = feed.appends.iter().filter(|it| unplaced(&it.op)).count() as i64;
+        let viewed = || feed.views.iter().map(|view| view.position).min();
+        let unread = new.map(|seen| seen.position.saturating_sub(1)).or_else(viewed);
+        let unread = unread.filter(|it| *it > unplaced && passed.clone().all(|after| after > 0));
+        let positions = feed.sightings.iter().map(|seen| seen.position).chain(passed).chain(unread);
         let before = 1..new.map_or(i64::MAX, |seen| seen.position);
         Some((feed.key, positions.filter(|position| before.contains(position)).max()?))
     });
@@ -156,6 +162,8 @@ struct Collection<'a> {
     reads: Vec<(OpView<'a>, Vec<&'a Value>)>,
     /// The message of a log with the lowest known offset.
     oldest: Option<(i64, &'a Value)>,
+    /// The known offsets of each value of a log.
+    offsets: BTreeMap<&'a Value, BTreeSet<i64>>,
 }
 
 /// Collections by key, and by the name of the log, which JSON may have turned into a string.
@@ -204,7 +212,8 @@ impl<'a> Collection<'a> {
         let mut seen: BTreeSet<&Value> = old.iter().copied().collect();
         let items = self.reads.iter().flat_map(|(_, items)| items).copied();
         old.extend(items.filter(|item| began_filled && is_old(item) && seen.insert(*item)));
-        old
+        let copies = |item| self.offsets.get(item).map_or(1, |offsets| offsets.len().max(1));
+        old.into_iter().flat_map(|item| std::iter::repeat_n(item, copies(item))).collect()
     }
 
     /// Notes a message of a log as `[offset,value]`, and returns its value.
@@ -212,6 +221,7 @@ impl<'a> Collection<'a> {
         let [offset, value] = message.as_list()? else { return None };
         let placed = offset.as_int().filter(|it| *it >= 0).map(|offset| (offset, value));
         self.oldest = self.oldest.into_iter().chain(placed).min();
+        self.offsets.entry(value).or_default().extend(placed.map(|(offset, _)| offset));
         Some(value)
     }
 }

@@ -400,9 +400,10 @@ impl<'a> Consumers<'_, 'a> {
         let by = op.position as u32;
         for step in self.steps.sent_by(txn).iter().filter(|_| op.outcome != EventType::Fail) {
             let message = &self.steps.messages[step.message as usize];
+            let is_older = message.first_polled.is_some_and(|at| at < op.invoke.index);
             // A database that recognizes a retry returns the offset of the first attempt.
-            let offset = step.offset.or(message.offset).filter(|_| message.sends == 1);
-            let Some(offset) = offset else { continue };
+            let offset = step.offset.or(message.offset.filter(|_| !is_older));
+            let Some(offset) = offset.filter(|_| message.sends == 1) else { continue };
             let next = Position { offset, from: offset, since: by, by };
             let Some(last) = client.sent.insert(message.key, next) else { continue };
             if offset > last.offset {

@@ -56,8 +56,7 @@ const SHOWN_MAX: usize = 80;
 /// An operation, as a client process reads it.
 #[derive(Debug, Serialize)]
 struct WireOperation<'a> {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    process: Option<u64>,
+    process: u64,
     f: &'a str,
     key: serde_json::Value,
     value: serde_json::Value,
@@ -395,10 +394,10 @@ pub(crate) fn with_log(deployment: &Deployment, why: &str) -> String {
 /// client has read. Everything else has the form of the history.
 fn wire(Operation { process, invocation, request, .. }: &Operation) -> Option<WireOperation<'_>> {
     if let Request::Log(request) = request {
-        return logs::operation(request);
+        return logs::operation(*process, request);
     }
     Some(WireOperation {
-        process: Some(*process),
+        process: *process,
         f: &invocation.f,
         key: invocation.key.as_ref().map_or(serde_json::Value::Null, Into::into),
         value: (&invocation.value).into(),

@@ -34,18 +34,17 @@ fn an_unfinished_sync_covers_nothing() {
 
 #[test]
 fn any_prefix_of_the_writes_can_survive() {
-    let (mut lengths, mut torn) = (BTreeSet::new(), 0);
+    let mut lengths = BTreeSet::new();
     for seed in 0..200 {
         let mut disk = disk(Survival::Prefix);
         disk.rng = Seed(seed).stream("disk/n1");
         let lost = disk.on_power_failure();
-        torn += 8 - lost - disk.durable().len();
+        assert_eq!(lost + disk.durable().len(), 8);
         let found = disk.durable();
         assert!(found.iter().copied().eq(0..found.len() as u32));
         lengths.insert(found.len());
     }
     assert_eq!(lengths, (0..=8).collect());
-    assert!((50..150).contains(&torn), "{torn} writes were torn");
 }
 
 #[test]

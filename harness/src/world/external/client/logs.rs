@@ -14,14 +14,14 @@ use quorate_targets::api::{self, Outcome};
 use serde_json::json;
 
 /// Returns the question for a request; `None` if the client process is not needed.
-pub(super) fn operation(request: &Request) -> Option<WireOperation<'static>> {
-    let operation = |f, key, value| Some(WireOperation { process: None, f, key, value });
+pub(super) fn operation(process: u64, request: &Request) -> Option<WireOperation<'static>> {
+    let operation = |f, key, value| Some(WireOperation { process, f, key, value });
     match request {
         Request::Send { key, value, .. } => operation("send", json!(key), value.clone()),
         Request::Poll { key, from } => operation("poll", json!(key), json!(from)),
         Request::Transact { steps, .. } => {
-            let steps = steps.iter().map(self::operation).collect::<Option<Vec<_>>>()?;
-            let steps = steps.into_iter();
+            let steps = steps.iter().map(|step| self::operation(process, step));
+            let steps = steps.collect::<Option<Vec<_>>>()?.into_iter();
             let steps = steps.map(|WireOperation { f, key, value, .. }| json!([f, key, value]));
             operation("txn", serde_json::Value::Null, steps.collect())
         }
@@ -63,7 +63,7 @@ fn response(request: &Request, value: serde_json::Value) -> Result<Response, Str
             let results: Vec<[serde_json::Value; 3]> =
                 serde_json::from_value(value).map_err(|_| expected())?;
             let is_same = |(step, [f, key, _]): (&Request, &[serde_json::Value; 3])| {
-                operation(step)
+                operation(0, step)
                     .is_some_and(|sent| (sent.f, &sent.key) == (f.as_str().unwrap_or(""), key))
             };
             if results.len() != steps.len() || !steps.iter().zip(&results).all(is_same) {
@@ -100,8 +100,11 @@ mod tests {
         );
         let session = Session { client: 1, seq: 1 };
         let txn = Request::Transact { steps: vec![poll, send], session };
-        let sent = serde_json::to_string(&operation(&txn).unwrap()).unwrap();
-        assert_eq!(sent, r#"{"f":"txn","key":null,"value":[["poll","k",3],["send","l",7]]}"#);
+        let sent = serde_json::to_string(&operation(4, &txn).unwrap()).unwrap();
+        assert_eq!(
+            sent,
+            r#"{"process":4,"f":"txn","key":null,"value":[["poll","k",3],["send","l",7]]}"#
+        );
         let line = r#"{"type":"ok","value":[["poll","k",[[3,5],[4,6]]],["send","l",9]]}"#;
         let messages = vec![(3, json!(5)), (4, json!(6))];
         let polled = Response::Polled { key: "k".to_owned(), messages };

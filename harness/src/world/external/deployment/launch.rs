@@ -6,6 +6,7 @@ use crate::world::cluster::{Child, ClusterError, Launch, SignalScope, logs, node
 use crate::world::external::common::{CONNECT_MAX, role};
 use crate::world::external::file::fill;
 use crate::world::external::power::Disk;
+use crate::world::external::schemes::with_ports;
 use crate::world::external::shell::{self, NOT_FOUND};
 use crate::world::external::supervise::Supervised;
 use anyhow::{Context, Result};
@@ -164,9 +165,12 @@ impl Deployment {
         }
     }
 
-    /// Returns the address of a node for clients, if `client` contains it as `{ip}:PORT`.
+    /// Returns the address of a node for clients, if `client` contains it with a known port.
     fn client_address(&self, node: NodeId) -> Option<SocketAddr> {
-        let template = fill(&self.commands(node).client?, &self.0.options);
+        let client = fill(&self.commands(node).client?, &self.0.options);
+        let client = if client.contains("port=") { client } else { with_ports(&client) };
+        let is_first = self.0.members.first() == Some(&node) && !client.contains("{ip}:");
+        let template = if is_first { client.replace("{first}:", "{ip}:") } else { client };
         let rest = template.split_once("{ip}:")?.1.replace("{number}", &node.0.to_string());
         let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
         self.0.render(node, &format!("{{ip}}:{digits}")).parse().ok()
