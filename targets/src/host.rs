@@ -118,11 +118,10 @@ impl HostOptions {
         }
         let config =
             Config { id: self.id, members, bugs: self.bugs.clone(), options: self.options.clone() };
-        let missing = config.peers().find(|peer| !self.peers.contains_key(peer));
-        match missing {
-            Some(peer) => Err(HostError::Usage(format!("the address of peer {peer} is missing"))),
-            None => Ok(config),
+        if let Some(peer) = config.peers().find(|peer| !self.peers.contains_key(peer)) {
+            return Err(HostError::Usage(format!("the address of peer {peer} is missing")));
         }
+        Ok(config)
     }
 }
 

@@ -204,9 +204,7 @@ impl Client {
             Response::Assigned { key, from } => {
                 self.subscribed = false;
                 self.key.clone_from(key);
-                if let Some(from) = from {
-                    self.next.insert(key.clone(), *from);
-                }
+                self.next.extend(from.map(|from| (key.clone(), from)));
             }
             Response::Polled { key, messages } => {
                 if let Some((offset, _)) = messages.last() {

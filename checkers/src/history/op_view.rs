@@ -156,10 +156,7 @@ impl<'a> OpView<'a> {
     /// Returns the result, if the operation is known to have happened.
     #[inline]
     pub fn output(&self) -> Option<&'a Value> {
-        match self.outcome {
-            EventType::Ok => self.complete.map(EventView::value),
-            _ => None,
-        }
+        self.complete.filter(|_| self.outcome == EventType::Ok).map(EventView::value)
     }
 }
 

@@ -101,9 +101,7 @@ fn by_intervals(
         let has_deadline =
             |op: &OpView<'_>| context.deadlines.and_then(|it| it.get(op.position)).is_some();
         if context.history.ops_at(&anomaly.ops).iter().any(has_deadline) {
-            anomaly
-                .explanation
-                .push_str(" In this variant, a crashed add cannot take effect late.");
+            anomaly.explanation += " In this variant, a crashed add cannot take effect late.";
         }
         return Some(decided(Algorithm::Intervals, Some(anomaly)));
     } else if let Some(anomaly) = part.as_ref().and_then(|_| repeats::excess(context, container)) {

@@ -73,9 +73,7 @@ impl<V: Clone + Eq + Hash + Debug + Send + Sync> Model for Register<V> {
     }
 
     fn stronger_input(&self, input: &RegisterInput<V>) -> Option<RegisterInput<V>> {
-        match input {
-            RegisterInput::Cas { new, .. } => Some(RegisterInput::Write(new.clone())),
-            _ => None,
-        }
+        let RegisterInput::Cas { new, .. } = input else { return None };
+        Some(RegisterInput::Write(new.clone()))
     }
 }

@@ -38,9 +38,7 @@ impl Interner {
         let number = self.copy(value);
         match self.slot(value) {
             Some(slot) => self.small[slot] = number,
-            None => {
-                self.others.insert(value.clone(), number);
-            }
+            None => _ = self.others.insert(value.clone(), number),
         }
         number
     }

@@ -395,10 +395,8 @@ struct BoundedReader<R> {
 impl<R: Read> Read for BoundedReader<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let count = self.input.read(into)?;
-        self.line = match into[..count].iter().rposition(|byte| *byte == b'\n') {
-            Some(newline) => count - newline - 1,
-            None => self.line + count,
-        };
+        let newline = into[..count].iter().rposition(|byte| *byte == b'\n');
+        self.line = newline.map_or(self.line + count, |newline| count - newline - 1);
         let too_long = |what: &str| {
             let hint = "if this is a history, write it to a file first";
             Err(io::Error::other(format!("{what}; {hint}")))

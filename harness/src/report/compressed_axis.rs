@@ -95,10 +95,8 @@ impl CompressedAxis {
         if ns >= stretch.begin {
             return stretch.x + share(stretch.begin, stretch.end) * (stretch.to - stretch.x);
         }
-        match place.checked_sub(1).and_then(|before| self.stretches.get(before)) {
-            Some(before) => before.to + share(before.end, stretch.begin) * BREAK,
-            None => stretch.x,
-        }
+        let before = self.stretches[..place].last();
+        before.map_or(stretch.x, |before| before.to + share(before.end, stretch.begin) * BREAK)
     }
 }
 

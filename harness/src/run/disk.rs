@@ -99,10 +99,8 @@ pub fn size(folder: &Path) -> u64 {
 /// Returns the mount points in a folder. Device numbers do not show bind mounts, so they count only
 /// on systems without Linux's table.
 pub fn mounts(folder: &Path) -> Vec<PathBuf> {
-    match fs::read("/proc/self/mounts") {
-        Ok(table) => listed_mounts(folder, &String::from_utf8_lossy(&table)),
-        Err(_) => other_devices(folder),
-    }
+    let Ok(table) = fs::read("/proc/self/mounts") else { return other_devices(folder) };
+    listed_mounts(folder, &String::from_utf8_lossy(&table))
 }
 
 fn listed_mounts(folder: &Path, table: &str) -> Vec<PathBuf> {

@@ -150,10 +150,8 @@ fn line(row: &Row) -> Markup {
 /// Formats the name of a run's folder, such as `20261122T131502.114Z`, as a date and time. Other
 /// names do not change.
 fn moment(start: &str) -> String {
-    match chrono::NaiveDateTime::parse_from_str(start, results::START) {
-        Ok(at) => at.format("%Y-%m-%d %H:%M:%S").to_string(),
-        Err(_) => text::label(start),
-    }
+    let parsed = chrono::NaiveDateTime::parse_from_str(start, results::START);
+    parsed.map_or_else(|_| text::label(start), |at| at.format("%Y-%m-%d %H:%M:%S").to_string())
 }
 
 #[cfg(test)]

@@ -61,9 +61,7 @@ impl Token {
         match (self.0.get_mut(key), version) {
             (Some(Version::Lww(known)), Version::Lww(new)) => *known = new.max(*known),
             (Some(Version::Vector(known)), Version::Vector(new)) => known.join(&new),
-            (_, version) => {
-                self.0.insert(key.to_owned(), version);
-            }
+            (_, version) => _ = self.0.insert(key.to_owned(), version),
         }
     }
 

@@ -103,18 +103,17 @@ impl<V: Data> Raft<V> {
     }
 
     pub(super) fn on_heartbeat(&mut self) {
-        if let Role::Leader(leader) = &mut self.role {
-            // Reads begin rounds too, which must not count here.
-            for progress in leader.peers.values_mut() {
-                if let Flow::Install { heartbeats_left } = &mut progress.flow {
-                    *heartbeats_left = heartbeats_left.saturating_sub(1);
-                }
+        let Role::Leader(leader) = &mut self.role else { return };
+        // Reads begin rounds too, which must not count here.
+        for progress in leader.peers.values_mut() {
+            if let Flow::Install { heartbeats_left } = &mut progress.flow {
+                *heartbeats_left = heartbeats_left.saturating_sub(1);
             }
-            let interval = self.timing.heartbeat;
-            self.out.push(Action::SetTimer(Timer::Heartbeat, interval..=interval));
-            self.begin_round();
-            self.replicate();
         }
+        let interval = self.timing.heartbeat;
+        self.out.push(Action::SetTimer(Timer::Heartbeat, interval..=interval));
+        self.begin_round();
+        self.replicate();
     }
 
     /// Begins a round: asks all followers whether this node still leads.

@@ -81,10 +81,8 @@ impl Ledger {
         let key = (order.to_owned(), step);
         let outcome = self.decided.get(&key)?.clone();
         *self.repeats.entry(key).or_default() += 1;
-        if self.rules.forgets_keys && step.undoes().is_none() && outcome == Outcome::Done {
-            return None;
-        }
-        Some(outcome)
+        let forgets = self.rules.forgets_keys && step.undoes().is_none();
+        (!forgets || outcome != Outcome::Done).then_some(outcome)
     }
 
     /// Returns the outcome of a step in the current state, without changing anything.

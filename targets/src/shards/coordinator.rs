@@ -262,10 +262,8 @@ impl Shards {
 
     /// Returns the outcome of a transaction of this coordinator; `None` while it is open.
     pub(super) fn decision(&self, txn: TxnId) -> Option<bool> {
-        if self.coordinator.has_open(txn) && !self.config.has(Bug::EagerRecovery) {
-            return None;
-        }
-        Some(self.coordinator.committed.contains_key(&txn))
+        let is_open = self.coordinator.has_open(txn) && !self.config.has(Bug::EagerRecovery);
+        (!is_open).then(|| self.coordinator.committed.contains_key(&txn))
     }
 
     /// Aborts transactions whose votes are overdue, and sends unacknowledged commits again.

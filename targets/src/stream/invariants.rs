@@ -19,6 +19,7 @@ use super::{Log, LogRecord, Message, RecordRole, Stream};
 use crate::api::kv::Session;
 use crate::node::{Effect, NodeId};
 use crate::sim::{Checked, CoverageCounters, NodeEvent, Observer, View, violation};
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -120,14 +121,11 @@ impl Invariants {
 
     fn check_leaders(&mut self, id: NodeId, node: &Stream) -> Checked {
         for (partition, epoch, in_sync) in node.led_partitions() {
-            match self.in_sync.insert(partition, in_sync) {
-                Some(before) if in_sync < before => {
-                    self.counters.hit("a replica fell out of sync");
-                }
-                Some(before) if in_sync > before => {
-                    self.counters.hit("a replica was back in sync");
-                }
-                _ => {}
+            let before = self.in_sync.insert(partition, in_sync).unwrap_or(in_sync);
+            match in_sync.cmp(&before) {
+                Ordering::Less => self.counters.hit("a replica fell out of sync"),
+                Ordering::Greater => self.counters.hit("a replica was back in sync"),
+                Ordering::Equal => {}
             }
             let known = self.leaders.get(&(partition, epoch)).copied();
             if known == Some(id) {

@@ -172,10 +172,8 @@ impl<'a> Explainer<'a, '_, '_> {
     }
 
     fn a_read(&self) -> String {
-        match self.context.group.key {
-            Some(key) => format!("A read of {}", key_text(key)),
-            None => "A read".to_owned(),
-        }
+        let key = self.context.group.key;
+        key.map_or_else(|| "A read".to_owned(), |key| format!("A read of {}", key_text(key)))
     }
 
     fn thin_air(&self, call: u32) -> Violation {

@@ -295,10 +295,8 @@ fn aim_faults(plan: &mut Plan, file: Option<&TargetFile>, args: &RunOptions) -> 
 /// Parses a number of clients, either a total or a number per node, such as `2n`. Returns the
 /// total.
 pub(in crate::cli) fn concurrency(text: &str, nodes: u16) -> Result<usize> {
-    let (number, factor) = match text.strip_suffix('n') {
-        Some(number) => (number, usize::from(nodes.max(1))),
-        None => (text, 1),
-    };
+    let per_node = text.strip_suffix('n').map(|number| (number, usize::from(nodes.max(1))));
+    let (number, factor) = per_node.unwrap_or((text, 1));
     let total = number.parse::<usize>().ok().and_then(|number| number.checked_mul(factor));
     total.filter(|total| (1..=CONCURRENCY_MAX).contains(total)).ok_or_else(|| {
         usage_error(format!(

@@ -84,10 +84,8 @@ pub(super) async fn within<T, E: Into<CallError>>(
     deadline: Instant,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, CallError> {
-    match timeout_at(deadline, work).await {
-        Ok(answer) => answer.map_err(E::into),
-        Err(_) => Err(CallError::Unknown("no answer in time".into())),
-    }
+    let answer = timeout_at(deadline, work).await;
+    answer.map_err(|_| CallError::Unknown("no answer in time".into()))?.map_err(E::into)
 }
 
 /// Follows each element of a list in databases that only store text. So they can append an
