@@ -4,6 +4,7 @@
 //! "unknown". (Jepsen's checker of the same name calls such a run invalid.)
 
 use crate::final_phase::key_text;
+use crate::findings::results;
 use crate::history::{EventType, History, OpView};
 use crate::verdict::{CheckerReport, Valid};
 use serde::Serialize;
@@ -11,8 +12,8 @@ use std::collections::BTreeMap;
 
 /// The maximum number of characters shown of an error.
 const ERROR_MAX: usize = 120;
-/// Fewer compare-and-sets than this may all fail because they expected the wrong value.
-const CAS_ATTEMPTS_MIN: u64 = 5;
+/// Fewer compare-and-sets or removes than this may all find the wrong value by chance.
+const ATTEMPTS_MIN: u64 = 5;
 
 /// The numbers of operations by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -53,8 +54,12 @@ pub fn count(history: &History) -> (Counts, BTreeMap<String, Counts>) {
 /// succeeded at least once, otherwise unknown.
 pub fn check(history: &History) -> CheckerReport {
     let (total, by_f) = count(history);
+    let finds_nothing = by_f.get("remove").is_some_and(|it| it.ok >= ATTEMPTS_MIN)
+        && results(history.ops(), "remove").all(|(_, result)| *result == false.into());
     // Clients of logs crash on purpose, which never succeeds.
-    let is_untested = |f: &str| f != "crash" && by_f.get(f).is_some_and(|counts| counts.ok == 0);
+    let is_untested = |f: &str| {
+        f != "crash" && by_f.get(f).is_some_and(|it| it.ok == 0) || f == "remove" && finds_nothing
+    };
     let untested = by_f.iter().filter(|(f, _)| is_untested(f.as_str()));
     let never: Vec<String> = untested.map(|(f, all)| format!("`{f}` (of {})", all.count)).collect();
     let why = match never.as_slice() {
@@ -66,7 +71,7 @@ pub fn check(history: &History) -> CheckerReport {
                 error.map_or_else(String::new, |error| format!("; the first error: {error}"));
             let is_compared = |op: OpView<'_>| op.error_label() == Some("precondition-failed");
             let hint = match by_f.get("cas") {
-                Some(Counts { ok: 0, count: CAS_ATTEMPTS_MIN.., .. })
+                Some(Counts { ok: 0, count: ATTEMPTS_MIN.., .. })
                     if never.len() == 1 && !history.ops().any(is_compared) =>
                 {
                     ". If there is no compare-and-set, `quorate run` takes --workload-opt cas=0"

@@ -275,10 +275,13 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let value = rest.trim_start_matches([' ', '\t', '=', ':']);
         let separator = &rest[..rest.len() - value.len()];
         // The flags of Go have one dash, as have switches and the end of `{node}-token`.
-        let may_be_flag = !text[..begin].ends_with(['}', ')']) && !value.starts_with('-');
         let word = text[..end].rsplit(|c| !is_inner(c) && c != '.').next().unwrap_or(name);
         let word = word.trim_start_matches('.');
+        let may_be_flag =
+            !text[..end - word.len()].ends_with(['}', ')']) && !value.starts_with('-');
         let is_flag = word.starts_with("--") || may_be_flag && word.starts_with('-');
+        // A command may continue on the next line.
+        let value = value.strip_prefix("\\\n").map_or(value, str::trim_start);
         let is_sql = name.eq_ignore_ascii_case("password") && value.starts_with('\'');
         let is_argument = is_flag || is_sql || ["requirepass", "masterauth"].contains(&name);
         let is_assigned = separator.contains(['=', ':']);
@@ -290,8 +293,9 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let query = query_ends(text, begin).filter(|_| !value.starts_with(MARK));
         let stops = query.unwrap_or(if is_option { "\"'`\\;&," } else { "\"'`\\;&" });
         let ends = |c: char| c.is_whitespace() || stops.contains(c);
-        // A command may continue on the next line.
-        let value = value.strip_prefix("\\\n").map_or(value, str::trim_start);
+        // Within single quotes, a shell needs `'\''` for one.
+        let nested = [r"'\'", r"'\\'"].iter().find_map(|it| value.strip_prefix(it));
+        let value = nested.filter(|it| it.starts_with('\'')).unwrap_or(value);
         // Quotes within a quoted command have backslashes.
         let (value, last) = match value.strip_prefix('\\') {
             Some(value) => (value, Some('\\')),
@@ -366,6 +370,8 @@ mod tests {
             ("user=b pass=c", "user=b pass=*"),
             ("db --server.password a -db.token b", "db --server.password * -db.token *"),
             ("CREATE USER u PASSWORD 'a b'", "CREATE USER u PASSWORD '*'"),
+            ("PASSWORD \\\n  'a'", "PASSWORD \\\n  '*'"),
+            (r"sh -c 'db --password '\''a'\'", r"sh -c 'db --password '\''*'\'"),
             ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),
         ] {
             let shown = hide(text);
@@ -383,6 +389,7 @@ mod tests {
             "PATH=$PWD:$PATH docker run -v \"$PWD\":/data",
             "psql --no-password -h db",
             "db -no-password x {node}-token y -use-token -port 1",
+            "cat {node}-admin.token x",
             "http://h:80/me@x",
             "http://h:80?user=me@x",
             "password = ''\nclient = 'c'",

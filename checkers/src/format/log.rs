@@ -68,7 +68,7 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
                 _ if is_log => notes.count("came from other parts of the log, which are ignored"),
                 _ if is_other => {}
                 // An error printed as plain text can have several lines.
-                Some(error @ (Value::Str(_) | Value::Symbol(_))) => {
+                Some(error @ (Value::Str(_) | Value::Symbol(_))) if !is_misspelled(line) => {
                     let first = || error.as_str().unwrap_or_default().to_owned();
                     long_errors.entry(drafts.len() - 1).or_insert_with(first).extend(["\n", line]);
                 }
@@ -102,6 +102,11 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
     Ok(parsed)
 }
 
+/// Checks whether a line that is no event would be one with its type in lower case.
+fn is_misspelled(line: &str) -> bool {
+    line.split_whitespace().nth(3).is_some() && event_begin(&line.to_ascii_lowercase()) == Some(0)
+}
+
 const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];
 
 /// Returns where the event of a line begins, or `None` if it has none. The name of the logger is
@@ -118,9 +123,7 @@ fn event_begin(line: &str) -> Option<usize> {
     let is_type =
         |word: &str| is_keyword(word) || is_name(word) && (is_whole || word.starts_with(':'));
     let second = rest.split_whitespace().next();
-    // A type in capitals is an error, and must not vanish in the text of the error before it.
-    let is_capital = |word: &str| line.starts_with(first) && is_name(&word.to_ascii_lowercase());
-    if is_process && second.is_some_and(|word| is_type(word) || is_capital(word))
+    if is_process && second.is_some_and(is_type)
         || second == Some(":invoke") && line.starts_with(first)
     {
         return Some(0);

@@ -97,9 +97,7 @@ impl Args {
         let places: Vec<_> = self.outputs().flat_map(std::path::absolute).collect();
         let repeats = (1..places.len()).any(|at| places[..at].contains(&places[at]));
         ensure!(!repeats, usage_error("--dot, --html and --minimal need different files"));
-        if let Some(lost) = places.iter().filter_map(|it| it.parent()).find(|it| !it.is_dir()) {
-            return Err(usage_error(format!("cannot write to {}: no such folder", lost.display())));
-        }
+        places.iter().try_for_each(|path| output::expect_folder(path))?;
         self.outputs().try_for_each(|path| load::protect(&self.history, path))
     }
 
@@ -277,6 +275,8 @@ fn write_minimal(
     if claims.variant != Variant::Plain {
         let name = claims.variant.name().trim_end_matches("-linearizable");
         how.extend([if how.is_empty() { " with" } else { "" }, " --variant ", name]);
+        let clients = claims.clients.filter(|_| claims.variant == Variant::Durable);
+        how.extend(clients.map(|count| format!(" --clients {count}")));
     }
     let (kept, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
     if deadline.left().is_zero() {

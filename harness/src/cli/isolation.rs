@@ -58,6 +58,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             return Err(usage_error_from(UnknownName::new("anomaly", name, known)));
         }
     }
+    args.html.as_deref().map_or(Ok(()), output::expect_folder)?;
     let mut options = pairs("--target-opt", &args.target_options)?;
     let TargetChoice::External(target) = catalog::target_choice(&args.target, &mut options)? else {
         return Err(not_sql(&args.target));

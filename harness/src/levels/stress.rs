@@ -57,7 +57,9 @@ fn check_run(folder: &Path) -> Result<StressResult> {
     check.args(["--model", "serializable", "--format", "json"]);
     let output = check.stderr(Stdio::inherit()).output()?;
     let verdict: StoredVerdict = serde_json::from_slice(&output.stdout)?;
-    let found = verdict.found();
+    let mut found = verdict.found();
+    // Serializability allows these.
+    found.retain(|kind, _| !kind.ends_with("-realtime") && !kind.ends_with("-process"));
     if found.is_empty() && verdict.valid() != Valid::True {
         let why = verdict.why.unwrap_or_else(|| "the run has no verdict".to_owned());
         return Ok(StressResult::Unknown(why));

@@ -50,6 +50,13 @@ pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> R
     written
 }
 
+/// Fails if the folder of a file is missing, so that no long work is lost.
+pub fn expect_folder(path: &Path) -> Result<()> {
+    let lost = path.parent().filter(|it| !it.as_os_str().is_empty() && !it.is_dir());
+    let why = |lost: &Path| format!("cannot write to {}: no such folder", lost.display());
+    lost.map_or(Ok(()), |lost| Err(usage_error(why(lost))))
+}
+
 /// Creates a folder that the user named, unless it exists.
 pub fn create_folder(path: &Path) -> Result<()> {
     fs::create_dir_all(path)

@@ -143,6 +143,8 @@ fn histories_are_compared_side_by_side() {
     let bench = tempfile::tempdir().unwrap();
     torn(&bench.path().join("torn.jsonl"));
     effect_without_cause(&bench.path().join("effect.jsonl"));
+    let lost = quorate(bench.path(), &["compare", "torn.jsonl", "--html", "lost/page.html"]);
+    assert!(String::from_utf8_lossy(&lost.stderr).contains("no such folder"));
     let args = ["compare", "torn.jsonl", "effect.jsonl", "--html", "page.html"];
     let text = expect(&quorate(bench.path(), &args), 0);
     let row = |name: &str| text.lines().find(|line| line.starts_with(name)).unwrap().to_owned();

@@ -71,13 +71,7 @@ pub(super) fn without_old_feeds(history: &History) -> Option<(History, Value)> {
     let old = feeds.iter().filter_map(|feed| {
         let new = feed.sightings.iter().find(|seen| appended.contains(&(feed.key, seen.event)));
         let passed = feed.polls.iter().map(|poll| poll.after);
-        // If nobody polled its beginning, the appends without a position may not fill it.
-        let unplaced = |op: &OpView<'_>| op.output().and_then(|it| it.get("position")).is_none();
-        let unplaced = feed.appends.iter().filter(|it| unplaced(&it.op)).count() as i64;
-        let viewed = || feed.views.iter().map(|view| view.position).min();
-        let unread = new.map(|seen| seen.position.saturating_sub(1)).or_else(viewed);
-        let unread = unread.filter(|it| *it > unplaced && passed.clone().all(|after| after > 0));
-        let positions = feed.sightings.iter().map(|seen| seen.position).chain(passed).chain(unread);
+        let positions = feed.sightings.iter().map(|seen| seen.position).chain(passed);
         let before = 1..new.map_or(i64::MAX, |seen| seen.position);
         Some((feed.key, positions.filter(|position| before.contains(position)).max()?))
     });

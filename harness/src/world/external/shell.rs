@@ -104,10 +104,12 @@ pub fn reports_missing(output: &str) -> bool {
 
 /// Returns a command that repeats this one a second after it ends, unless its program cannot run.
 /// The loop belongs to the node, so kills and pauses affect it too. It logs a restart only after
-/// that second, because a signal may reach the program before it reaches the loop.
+/// that second, because a signal may reach the program before it reaches the loop. The trap lets
+/// the program shut down first.
 pub(super) fn restarting(script: &str) -> String {
     format!(
-        "set +e; while :; do (set -e\n{script}\n); code=$?; case $code in 126|127) exit $code; esac
+        "trap 'exit 143' TERM; set +e; while :; do (set -e\n{script}\n); code=$?
+         case $code in 126|127) exit $code; esac
          sleep 1 && echo \"[The node exited with $code. {RESTARTS}]\" >&2; done"
     )
 }

@@ -168,7 +168,9 @@ impl Deployment {
     /// Returns the address of a node for clients, if `client` contains it with a known port.
     fn client_address(&self, node: NodeId) -> Option<SocketAddr> {
         let client = fill(&self.commands(node).client?, &self.0.options);
-        let client = if client.contains("port=") { client } else { with_ports(&client) };
+        let host: String = client.split_inclusive(['/', '?']).take(3).collect();
+        let lacks_port = self.0.file.client_url().is_some() && !client.contains("{ip}:");
+        let client = if lacks_port { with_ports(&host) } else { client };
         let is_first = self.0.members.first() == Some(&node) && !client.contains("{ip}:");
         let template = if is_first { client.replace("{first}:", "{ip}:") } else { client };
         let rest = template.split_once("{ip}:")?.1.replace("{number}", &node.0.to_string());
