@@ -60,15 +60,11 @@ pub(super) fn figure(history: &History, windows: &[Window], end: u64) -> Markup 
 
 fn sentence(all: &Lane) -> String {
     let lengths = || all.gaps.iter().map(|(begin, end)| end - begin);
-    match all.gaps.len() {
-        0 => "No long period was found in which no node answered.".to_owned(),
-        many => format!(
-            "No node answered in {}, {} in total, the longest {}.",
-            text::count(many, "period"),
-            text::span(lengths().sum()),
-            text::span(lengths().max().unwrap_or(0))
-        ),
-    }
+    let Some(longest) = lengths().max().map(text::span) else {
+        return "No long period was found in which no node answered.".to_owned();
+    };
+    let (periods, total) = (text::count(all.gaps.len(), "period"), text::span(lengths().sum()));
+    format!("No node answered in {periods}, {total} in total, the longest {longest}.")
 }
 
 fn drawing(frame: &Frame, lane: &Lane, y: f64) -> Markup {

@@ -162,11 +162,8 @@ fn shown_state(state: &Json) -> String {
     let Some(items) = state.as_array().filter(|items| items.len() > 2 * SHOWN_AT_EACH_END) else {
         return text::cut_middle(&text::visible(&state.to_string()), text::LABEL_MAX);
     };
-    let join = |items: &[Json]| {
-        let items: Vec<String> =
-            items.iter().map(|item| text::cut_middle(&item.to_string(), 12)).collect();
-        items.join(",")
-    };
+    let short = |item: &Json| text::cut_middle(&item.to_string(), 12);
+    let join = |items: &[Json]| items.iter().map(short).collect::<Vec<_>>().join(",");
     let (first, last) = (&items[..SHOWN_AT_EACH_END], &items[items.len() - SHOWN_AT_EACH_END..]);
     let between = items.len() - 2 * SHOWN_AT_EACH_END;
     text::visible(&format!("[{}, {between} more, {}]", join(first), join(last)))

@@ -58,11 +58,9 @@ pub(super) fn path(
     let mut steps = vec![(ops::start(&append), append.process(), begins)];
     let outcome = append.output().map_or("gets no answer", |_| "learns that it has committed");
     steps.extend(at_end(&append, outcome.to_owned()));
-    let missed = feed.polls.iter().filter(|Poll { op, after, last }| {
-        *after < position
-            && position <= *last
-            && seen.iter().all(|it| it.op.position != op.position)
-    });
+    let lacks = |poll: &Poll<'_>| seen.iter().all(|it| it.op.position != poll.op.position);
+    let passing = feed.polls.iter().filter(|poll| poll.after < position && position <= poll.last);
+    let missed = passing.filter(|poll| lacks(poll));
     steps.extend(missed.take(MISSED_MAX).filter_map(|Poll { op, after, last }| {
         at_end(op, format!("reads from position {after} to {last}, without the event"))
     }));

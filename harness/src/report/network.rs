@@ -62,8 +62,7 @@ fn pairs(links: &[LinkTraffic]) -> Vec<(&str, &str)> {
         ours.flat_map(|link| &link.counts).any(|[_, stopped]| *stopped > 0)
     };
     let ends = links.iter().map(|link| (link.from.as_str(), link.to.as_str()));
-    let mut pairs: Vec<(&str, &str)> =
-        ends.filter(|(a, b)| (a.len(), *a) < (b.len(), *b)).collect();
+    let mut pairs: Vec<_> = ends.filter(|(a, b)| (a.len(), *a) < (b.len(), *b)).collect();
     if pairs.len() > PAIRS_MAX {
         pairs.sort_by_key(|(a, b)| !stopped(a, b));
         pairs.truncate(PAIRS_MAX);

@@ -68,16 +68,13 @@ pub(super) fn figure(
                 @if logs.len() > shown.len() {
                     p.quiet { "The longest " (shown.len()) " of " (logs.len()) " " (noun) "s." }
                 }
-                (axis::plot(
-                    &frame(last),
-                    &format!("{title} of the {item}s that were sent and polled over time"),
-                    &html! {
-                        @for (at, (key, log)) in shown.iter().enumerate() {
-                            (panel(&frame(at), (key, log), [noun, item], &readers, windows))
-                        }
-                        (frame(last).times())
-                    },
-                ))
+                @let label = format!("{title} of the {item}s that were sent and polled over time");
+                (axis::plot(&frame(last), &label, &html! {
+                    @for (at, (key, log)) in shown.iter().enumerate() {
+                        (panel(&frame(at), (key, log), [noun, item], &readers, windows))
+                    }
+                    (frame(last).times())
+                }))
             }
         }
         (feeds::lag(feeds, windows, end))
@@ -140,12 +137,10 @@ fn panel(
     let title = format!("{noun} {}: {items}, read by {clients}", text::label(&text::plain(key)));
     let top = log.end.max(1);
     let y = |offset: i64| frame.bottom() - offset as f64 / top as f64 * frame.height;
-    let line = |reach: &Reach| {
-        let bar = |(slice, (low, high)): (&u32, &(i64, i64))| {
-            axis::bar(f64::from(*slice) * SLICE, y(*low), y(*high))
-        };
-        reach.iter().map(bar).collect::<String>()
+    let bar = |(slice, (low, high)): (&u32, &(i64, i64))| {
+        axis::bar(f64::from(*slice) * SLICE, y(*low), y(*high))
     };
+    let line = |reach: &Reach| reach.iter().map(bar).collect::<String>();
     html! {
         (frame.bands(windows))
         (axis::grid(&[(y(0), "0".into()), (y(top), text::thousands(top.unsigned_abs()))]))

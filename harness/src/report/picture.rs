@@ -92,9 +92,7 @@ pub(super) fn picture(
 
 /// Draws the times at which operations took effect, connected by a line in their order.
 fn effects(frame: &Frame, bars: &BTreeMap<u32, f64>, points: &[(u32, u64)]) -> Markup {
-    let place = |(index, at): &(u32, u64)| {
-        bars.get(index).map(|bar| (*index, frame.x(*at), bar + BAR / 2.0))
-    };
+    let place = |&(op, at): &(u32, u64)| Some((op, frame.x(at), bars.get(&op)? + BAR / 2.0));
     let drawn: Vec<(u32, f64, f64)> = points.iter().filter_map(place).collect();
     let line: Vec<String> = drawn.iter().map(|(_, x, y)| format!("{},{}", n(*x), n(*y))).collect();
     html! {
@@ -141,11 +139,8 @@ fn lay_out<'a>(frame: &Frame, shown: &[OpView<'a>], width: f64) -> Lanes<'a> {
         let is_right_aligned = from_px + length > width && to_px >= length;
         let label_x = if is_right_aligned { to_px - length } else { from_px };
         let covered = (label_x, label_x + length);
-        let overlaps = |level: usize| {
-            lane.iter().any(|other: &Placed<'_>| {
-                other.level == level && other.covered.0 < covered.1 && covered.0 < other.covered.1
-            })
-        };
+        let meets = |it: &Placed<'_>| it.covered.0 < covered.1 && covered.0 < it.covered.1;
+        let overlaps = |level: usize| lane.iter().any(|it| it.level == level && meets(it));
         // There is always room on a new level.
         let level = (0..lane.len()).find(|level| !overlaps(*level)).unwrap_or(lane.len());
         lane.push(Placed { op: *op, label, x, to, is_right_aligned, covered, level });

@@ -6,7 +6,6 @@ use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::final_phase;
 use quorate_checkers::history::{History, OpIndex};
-use std::fmt::Write;
 
 /// The number of slices of time.
 const SLICES: usize = 192;
@@ -47,16 +46,10 @@ pub(super) fn count(history: &History, end: u64) -> Vec<[u32; 3]> {
 fn area(frame: &Frame, slices: &[[u32; 3]], at: usize, y: &impl Fn(u32) -> f64) -> String {
     let x = |slice: usize| n(frame.x((frame.end as f64 * slice as f64 / SLICES as f64) as u64));
     let sum = |slice: &[u32; 3], to: usize| n(y(slice[..to].iter().sum()));
-    let mut path = format!("M{} {}", x(0), sum(&slices[0], at));
-    for (slice, counts) in slices.iter().enumerate() {
-        // Writing to a string cannot fail.
-        let _ = write!(path, "V{}H{}", sum(counts, at + 1), x(slice + 1));
-    }
-    for (slice, counts) in slices.iter().enumerate().rev() {
-        let _ = write!(path, "V{}H{}", sum(counts, at), x(slice));
-    }
-    path.push('z');
-    path
+    let step = |slice: usize, to, edge| format!("V{}H{}", sum(&slices[slice], to), x(edge));
+    let upper = (0..slices.len()).map(|slice| step(slice, at + 1, slice + 1));
+    let lower = (0..slices.len()).rev().map(|slice| step(slice, at, slice));
+    format!("M{} {}{}z", x(0), sum(&slices[0], at), upper.chain(lower).collect::<String>())
 }
 
 /// Rounds up to 1, 2, 4, 6 or 8 times a power of ten.

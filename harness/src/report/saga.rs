@@ -297,15 +297,9 @@ impl Lifelines {
         let description =
             format!("{}: {}", message.kind.replace('-', " "), about_order(&message.text));
         let twice = if message.again.is_some() { look::TWICE } else { 0 };
-        Some(Row {
-            at: message.sent,
-            from,
-            to,
-            look: look | twice,
-            words: format!("{}{fate}", description.trim_end_matches(": ")),
-            event: None,
-            took: message.ended.filter(|_| arrived).map(|at| at.saturating_sub(message.sent)),
-        })
+        let (at, words) = (message.sent, format!("{}{fate}", description.trim_end_matches(": ")));
+        let took = message.ended.filter(|_| arrived).map(|ended| ended.saturating_sub(at));
+        Some(Row { at, from, to, look: look | twice, words, event: None, took })
     }
 
     /// Returns when the nodes with a line were down or paused.

@@ -61,13 +61,10 @@ impl Progress {
             self.rate = (count - invoked) as f64 / passed;
             self.last = (now, count);
         }
-        let text = format!(
-            "{phase} {:>3.0} s  {count} ops, {:.0}/s  ok {ok} fail {fail} info {info}{}{extra}",
-            now.duration_since(self.began).as_secs_f64(),
-            self.rate,
-            if extra.is_empty() { "" } else { "  " },
-        );
-        self.show(&text);
+        let (seconds, rate) = (now.duration_since(self.began).as_secs_f64(), self.rate);
+        let load = format!("{count} ops, {rate:.0}/s  ok {ok} fail {fail} info {info}");
+        let gap = if extra.is_empty() { "" } else { "  " };
+        self.show(&format!("{phase} {seconds:>3.0} s  {load}{gap}{extra}"));
     }
 
     /// Shows a progress text.

@@ -344,15 +344,10 @@ pub fn operation_line(history: &History, index: OpIndex) -> String {
         Process::Nemesis => "nemesis".to_owned(),
     };
     let time = history.has_times().then(|| format!("{:>9}  ", text::moment(event.time().0)));
-    format!(
-        "{:>7}  {}{client:<11} {:<6} {}{key} {}{node}{error}",
-        event.index.0,
-        time.unwrap_or_default(),
-        event.kind(),
-        event.f(),
-        event.value(),
-    )
-    .replace('\n', "\\n")
+    let (index, time) = (event.index.0, time.unwrap_or_default());
+    let (kind, f, value) = (event.kind(), event.f(), event.value());
+    let line = format!("{index:>7}  {time}{client:<11} {kind:<6} {f}{key} {value}{node}{error}");
+    line.replace('\n', "\\n")
 }
 
 /// Breaks a text into lines of at most 80 columns, indented by `indent`.

@@ -396,12 +396,9 @@ fn wire(Operation { process, invocation, request, .. }: &Operation) -> Option<Wi
     if let Request::Log(request) = request {
         return logs::operation(*process, request);
     }
-    Some(WireOperation {
-        process: *process,
-        f: &invocation.f,
-        key: invocation.key.as_ref().map_or(serde_json::Value::Null, Into::into),
-        value: (&invocation.value).into(),
-    })
+    let key = invocation.key.as_ref().map_or(serde_json::Value::Null, Into::into);
+    let value = (&invocation.value).into();
+    Some(WireOperation { process: *process, f: &invocation.f, key, value })
 }
 
 /// Converts a reply to the completion of an operation. `sent` is the operation with the keys that

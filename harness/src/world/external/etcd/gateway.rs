@@ -134,11 +134,10 @@ impl Pair {
         let malformed =
             |what: &str| CallError::Unknown(format!("etcd answered a malformed {what}"));
         let key = BASE64.decode(&self.key).ok().and_then(|key| String::from_utf8(key).ok());
-        Ok(KeyValue {
-            key: key.ok_or_else(|| malformed("key"))?,
-            value: parse(BASE64.decode(&self.value).map_err(|_| malformed("value"))?),
-            revision: self.mod_revision.parse().map_err(|_| malformed("revision"))?,
-        })
+        let key = key.ok_or_else(|| malformed("key"))?;
+        let value = parse(BASE64.decode(&self.value).map_err(|_| malformed("value"))?);
+        let revision = self.mod_revision.parse().map_err(|_| malformed("revision"))?;
+        Ok(KeyValue { key, value, revision })
     }
 }
 
@@ -259,10 +258,7 @@ impl Gateway {
         }
         let answer = self.post("maintenance/status", &json!({})).await?;
         let header = answer.header.unwrap_or_default();
-        Ok(Status {
-            term: header.raft_term.parse().unwrap_or(0),
-            ready: !answer.leader.is_empty(),
-            ..role(answer.leader == header.member_id)
-        })
+        let (term, ready) = (header.raft_term.parse().unwrap_or(0), !answer.leader.is_empty());
+        Ok(Status { term, ready, ..role(answer.leader == header.member_id) })
     }
 }

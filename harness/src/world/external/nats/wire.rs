@@ -141,12 +141,8 @@ impl Wire {
         let (headers, payload) = bytes[..length].split_at(size(headers, length)?);
         let headers = String::from_utf8_lossy(headers);
         let status = headers.lines().next().unwrap_or("").trim_start_matches("NATS/1.0").trim();
-        Ok(Message {
-            subject: subject.to_owned(),
-            reply: reply.first().map(ToString::to_string),
-            status: status.to_owned(),
-            payload: payload.to_vec(),
-        })
+        let (subject, reply) = (subject.to_owned(), reply.first().map(ToString::to_string));
+        Ok(Message { subject, reply, status: status.to_owned(), payload: payload.to_vec() })
     }
 
     /// Reads the next line that is not one of those which the server sends by itself.
