@@ -6,6 +6,7 @@
 use crate::final_phase::key_text;
 use crate::findings::results;
 use crate::history::{EventType, History, OpView};
+use crate::linearizable::success;
 use crate::verdict::{CheckerReport, Valid};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -55,7 +56,7 @@ pub fn count(history: &History) -> (Counts, BTreeMap<String, Counts>) {
 pub fn check(history: &History) -> CheckerReport {
     let (total, by_f) = count(history);
     let finds_nothing = by_f.get("remove").is_some_and(|it| it.ok >= ATTEMPTS_MIN)
-        && results(history.ops(), "remove").all(|(_, result)| *result == false.into());
+        && results(history.ops(), "remove").all(|(op, _)| success(&op) == Some(false));
     // Clients of logs crash on purpose, which never succeeds.
     let is_untested = |f: &str| {
         f != "crash" && by_f.get(f).is_some_and(|it| it.ok == 0) || f == "remove" && finds_nothing

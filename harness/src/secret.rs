@@ -281,7 +281,8 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
             !text[..end - word.len()].ends_with(['}', ')']) && !value.starts_with('-');
         let is_flag = word.starts_with("--") || may_be_flag && word.starts_with('-');
         // A command may continue on the next line.
-        let value = value.strip_prefix("\\\n").map_or(value, str::trim_start);
+        let continued = ["\\\n", "\\\\\n", "\\\r\n"].iter().find_map(|it| value.strip_prefix(it));
+        let value = continued.map_or(value, str::trim_start);
         let is_sql = name.eq_ignore_ascii_case("password") && value.starts_with('\'');
         let is_argument = is_flag || is_sql || ["requirepass", "masterauth"].contains(&name);
         let is_assigned = separator.contains(['=', ':']);
@@ -368,6 +369,7 @@ mod tests {
             ("db \\\n\t-password a --token\tb", "db \\\n\t-password * --token\t*"),
             ("-password a '-token' b", "-password * '-token' *"),
             ("user=b pass=c", "user=b pass=*"),
+            ("db --token \\\\\n a --token \\\r\n b", "db --token \\\\\n * --token \\\r\n *"),
             ("db --server.password a -db.token b", "db --server.password * -db.token *"),
             ("CREATE USER u PASSWORD 'a b'", "CREATE USER u PASSWORD '*'"),
             ("PASSWORD \\\n  'a'", "PASSWORD \\\n  '*'"),

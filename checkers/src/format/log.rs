@@ -18,7 +18,8 @@ use super::edn::{EdnError, Scanner, write_keyword, write_value};
 use super::jepsen_maps::{self, Draft, Notes};
 use super::{Format, Options, ParseResult, WriteError};
 use crate::history::{
-    EventType, EventView, History, Names, OpIndex, ParsedHistory, Process, ReadErrorKind, fields,
+    ADDS, ASKS, EventType, EventView, History, Names, OpIndex, ParsedHistory, Process,
+    ReadErrorKind, fields,
 };
 use crate::value::Value;
 use std::collections::BTreeMap;
@@ -66,7 +67,7 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
                     return Err((at, super::syntax("a second test begins here; split the log")));
                 }
                 _ if is_log => notes.count("came from other parts of the log, which are ignored"),
-                _ if is_other => {}
+                _ if is_other && !is_misspelled(line) => {}
                 // An error printed as plain text can have several lines.
                 Some(error @ (Value::Str(_) | Value::Symbol(_))) if !is_misspelled(line) => {
                     let first = || error.as_str().unwrap_or_default().to_owned();
@@ -104,7 +105,10 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
 
 /// Checks whether a line that is no event would be one with its type in lower case.
 fn is_misspelled(line: &str) -> bool {
-    line.split_whitespace().nth(3).is_some() && event_begin(&line.to_ascii_lowercase()) == Some(0)
+    let is_known =
+        |f| ADDS.contains(&f) || ASKS.contains(&f) || ["cas", "txn", "write"].contains(&f);
+    line.split_whitespace().nth(2).is_some_and(|f| is_known(f.trim_start_matches(':')))
+        && event_begin(&line.to_ascii_lowercase()) == Some(0)
 }
 
 const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];

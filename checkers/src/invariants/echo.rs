@@ -29,7 +29,8 @@ pub fn check(history: &History) -> CheckerReport {
                 answered += 1;
                 // Maelstrom records the whole body of the reply.
                 let is_body = reply.get("type").and_then(Value::as_str) == Some("echo_ok");
-                if reply != request && !(is_body && reply.get("echo") == Some(request)) {
+                let is_right = |it: &Value| it == request || Some(it) == request.get("echo");
+                if reply != request && !(is_body && reply.get("echo").is_some_and(is_right)) {
                     let explain = || {
                         format!("{} should have echoed {request}, but answered {reply}.", name(&op))
                     };

@@ -477,9 +477,10 @@ fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value]
     let known = "now orders moves service initial accounts effects repeats";
     let is_known =
         |(field, _): &(Value, Value)| known.split(' ').any(|it| field.as_str() == Some(it));
+    let has_message = text(value, "message").is_some_and(|it| !it.is_empty());
     let may_omit = |all: &&[_]| {
         items.is_some()
-            || value.get(name).or(value.get("accounts")).is_some() && value.get("message").is_none()
+            || value.get(name).or(value.get("accounts")).is_some() && !has_message
             || matches!(name, "moves" | "repeats")
             || all.iter().all(is_known)
     };

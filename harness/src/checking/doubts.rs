@@ -92,8 +92,9 @@ impl<'a> Remaining<'a> {
         // Only this checker lists an anomaly for each key that has one.
         let has_key = |it: &Anomaly| it.evidence.key == anomaly.evidence.key;
         let kind = anomaly.kind.as_str();
-        let needs_subject = matches!(kind, "garbage-read" | "stale-snapshot-read")
-            && anomaly.evidence.subject.is_some();
+        let needs_subject =
+            matches!(kind, "garbage-read" | "stale-snapshot-read" | "thin-air-read")
+                && anomaly.evidence.subject.is_some();
         let may_be_old = UNCAUSED.contains(&kind) || needs_subject || kind == "nonlinearizable";
         self.kinds.contains(&anomaly.kind)
             && (anomaly.checker != linearizable::CHECKER || self.anomalies.iter().any(has_key))

@@ -103,8 +103,9 @@ pub fn sentence(verdict: &Verdict, plan: Option<&Plan>) -> String {
                 verdict.anomalies.iter().all(|found| checkers.contains(&found.checker.as_str()))
             };
             // A database that does not answer violates no consistency model, and clients may not
-            // notice that an invariant was violated.
-            let is_silent = by(&[recovery::CHECKER, availability::CHECKER, protocol::CHECKER]);
+            // notice that an invariant was violated, or that timestamps are wrong.
+            let is_silent = by(&[recovery::CHECKER, availability::CHECKER, protocol::CHECKER])
+                || by(&[quorate_checkers::checker::TIMESTAMPS.name]);
             let promise = match verdict.anomalies.len() {
                 1.. if by(&[recovery::CHECKER, metastable::CHECKER]) => {
                     return format!("{target} did not recover.");

@@ -165,7 +165,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     if let Some(path) = &args.minimal {
         let shrinking = Request { timeout: deadline.left(), ..request.clone() };
         match deadline.run(move || checking::minimize(history, &shrinking, verdict)) {
-            Some(Some(small)) => write_minimal(path, &small, history, request, deadline)?,
+            Some(Some(small)) => write_minimal(path, &small, history, request, verdict, deadline)?,
             Some(None) => errln!("{} was not written: no violation was found", path.display()),
             None => write_text(path, None)?,
         }
@@ -261,6 +261,7 @@ fn write_minimal(
     small: &History,
     history: &History,
     Request { claims, .. }: &Request,
+    verdict: &Verdict,
     deadline: checking::Deadline,
 ) -> Result<()> {
     super::convert::write_as(path, small, format::Format::Jsonl)?;
@@ -271,6 +272,10 @@ fn write_minimal(
     let mut how = named.map(|it| format!(" with --model {}", it.name())).unwrap_or_default();
     if claims.guarantees.contains(&&checker::CAUSAL_REVERSE) && !claims.has_stale_reads {
         how.push_str(" with --workload causal-reverse --model strict-serializable");
+    }
+    how.extend(claims.bank.total.map(|total| format!(" with --workload-opt total={total}")));
+    if verdict.anomalies.first().is_some_and(|it| it.checker == checker::TIMESTAMPS.name) {
+        how.push_str(" with --model strong-snapshot-isolation");
     }
     if claims.variant != Variant::Plain {
         let name = claims.variant.name().trim_end_matches("-linearizable");

@@ -72,9 +72,11 @@ pub fn main(args: &Args, matches: &ArgMatches) -> Result<ExitCode> {
         let why = "--initial and --from apply only to recorded histories; remove them";
         return Err(usage_error(why));
     }
-    // The runs create the folder of the results.
-    let page = args.html.as_deref().filter(|it| !it.starts_with(&args.options.output.results));
-    page.map_or(Ok(()), output::expect_folder)?;
+    // Runs create the folder of the results, with its parents.
+    let results = std::path::absolute(&args.options.output.results)?;
+    let is_made = |page: &PathBuf| page.parent().is_some_and(|it| results.starts_with(it));
+    let pages = args.html.iter().flat_map(std::path::absolute);
+    pages.filter(|it| !is_made(it)).try_for_each(|it| output::expect_folder(&it))?;
     // All runs are resolved before anything is checked, so that errors are reported immediately.
     let runs = args.targets.as_ref().map(|targets| resolve(args, &configurations(targets)?));
     let runs = runs.transpose()?.unwrap_or_default();

@@ -75,6 +75,8 @@ fn serves_load(FinishedRun { plan, history, .. }: &FinishedRun) -> bool {
 fn files(path: &Path) -> Result<Vec<PathBuf>> {
     if path.is_file() {
         return Ok(vec![path.to_path_buf()]);
+    } else if results::is_run(path) {
+        return Ok(vec![path.join(results::file::PLAN)]);
     }
     let cannot = |error| file_error(error, format!("cannot read {}", path.display()));
     let mut files = results::list(path).map_err(cannot)?;

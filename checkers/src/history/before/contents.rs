@@ -70,7 +70,9 @@ pub(super) fn without_old_feeds(history: &History) -> Option<(History, Value)> {
     let feeds = feeds(history).ok()?;
     let old = feeds.iter().filter_map(|feed| {
         let new = feed.sightings.iter().find(|seen| appended.contains(&(feed.key, seen.event)));
-        let passed = feed.polls.iter().map(|poll| poll.after);
+        let is_first = |op| feed.appends.first().is_none_or(|it| OpView::precedes(op, &it.op));
+        let viewed = feed.views.iter().filter(|view| is_first(&view.op)).map(|view| view.position);
+        let passed = feed.polls.iter().map(|poll| poll.after).chain(viewed);
         let positions = feed.sightings.iter().map(|seen| seen.position).chain(passed);
         let before = 1..new.map_or(i64::MAX, |seen| seen.position);
         Some((feed.key, positions.filter(|position| before.contains(position)).max()?))
@@ -173,7 +175,7 @@ impl<'a> Collection<'a> {
     /// A set with removes or a list with writes `reuses` its items, so one that was seen before its
     /// add counts too. So does one that an earlier add found. Only the first read of a list may
     /// repeat items.
-    fn old_items(&mut self, reuses: bool, is_list: bool) -> Vec<&'a Value> {
+    fn old_items(&mut self, [reuses, is_list, is_excerpt]: [bool; 3]) -> Vec<&'a Value> {
         for (op, items) in self.reads.iter().filter(|(op, _)| reuses || op.verb() == "add") {
             for item in items {
                 if self.added.get(*item).copied() > op.end() {
@@ -206,7 +208,10 @@ impl<'a> Collection<'a> {
         let mut seen: BTreeSet<&Value> = old.iter().copied().collect();
         let items = self.reads.iter().flat_map(|(_, items)| items).copied();
         old.extend(items.filter(|item| began_filled && is_old(item) && seen.insert(*item)));
-        let copies = |item| self.offsets.get(item).map_or(1, |offsets| offsets.len().max(1));
+        // A copy after a new message is not old, unless a send from before an excerpt made it.
+        let new = self.added.keys().filter_map(|item| self.offsets.get(item)?.first());
+        let end = new.min().filter(|_| !is_excerpt).map_or(i64::MAX, |offset| *offset);
+        let copies = |item| self.offsets.get(item).map_or(1, |at| at.range(..end).count().max(1));
         old.into_iter().flat_map(|item| std::iter::repeat_n(item, copies(item))).collect()
     }
 
@@ -245,8 +250,9 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let (mut events, mut example) = (Vec::new(), None);
     let is_list = !is_log && verbs.contains("append");
     let reuses = verbs.contains("remove") || is_list && verbs.contains("write");
+    let rules = [reuses, is_list, is_log && history.is_excerpt()];
     for collection in all.values_mut() {
-        let ((key, log), items) = (collection.object, collection.old_items(reuses, is_list));
+        let ((key, log), items) = (collection.object, collection.old_items(rules));
         for (&item, process) in items.iter().zip(&mut unused) {
             example.get_or_insert_with(|| Value::list([item.clone()]));
             let value = match log {

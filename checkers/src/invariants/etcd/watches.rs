@@ -60,9 +60,6 @@ pub(super) fn add<'a>(watches: &mut BTreeMap<&'a Value, Watch<'a>>, op: OpView<'
         let [key, value, revision, Value::Bool(is_new), previous] = change.as_list()? else {
             return None;
         };
-        // Go writes an empty value as `null`, but a deletion is not new, and leaves no value.
-        let was_null = matches!(previous.as_list(), Some([Value::Null, ..]));
-        (!(was_null || *is_new && value.is_null())).then_some(())?;
         Some(Change { revision: revision.as_int()?, key, value, is_new: *is_new, previous })
     };
     let changes = changes.as_list_or_null()?.iter().map(change).collect::<Option<_>>()?;

@@ -18,7 +18,7 @@ pub(super) fn check(
     [final_phase, settled, mark]: [Option<OpIndex>; 3],
     findings: &mut Findings,
 ) {
-    let known = known_up_to(feed, group.history().has_known_start());
+    let known = known_up_to(feed);
     let next = |it: &Append<'_>| it.expected.map(|version| version.saturating_add(1));
     let appended = feed.appends.iter().flat_map(|it| [(it.version, it.op), (next(it), it.op)]);
     let mut versions = appended.chain(feed.sightings.iter().map(|it| (it.version, it.op)));
@@ -56,14 +56,10 @@ pub(super) fn check(
     }
 }
 
-/// Returns the position up to which all events are known. Unless the feed `began_empty`, it may
-/// have older events before the first one that anybody saw.
-fn known_up_to(feed: &Feed<'_>, began_empty: bool) -> i64 {
-    let has_start = began_empty
-        || feed.polls.iter().any(|poll| poll.after <= 0 && poll.last > poll.after)
-        || feed.sightings.first().is_some_and(|seen| seen.position <= 1);
+/// Returns the position up to which all events are known.
+fn known_up_to(feed: &Feed<'_>) -> i64 {
     let position = |append: &Append<'_>| append.op.output()?.get("position")?.as_int();
-    if has_start && feed.appends.iter().all(|it| it.last_poll.is_some() || position(it).is_some()) {
+    if feed.appends.iter().all(|append| append.last_poll.is_some() || position(append).is_some()) {
         return i64::MAX;
     }
     let mut ranges: Vec<_> = feed.polls.iter().map(|poll| (poll.after, poll.last)).collect();

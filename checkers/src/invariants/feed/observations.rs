@@ -17,7 +17,7 @@ pub struct Feed<'a> {
     /// The successful reads of the view, in the same order.
     pub views: Vec<View<'a>>,
     /// The appends that did not fail, in the same order.
-    pub(super) appends: Vec<Append<'a>>,
+    pub(crate) appends: Vec<Append<'a>>,
     /// The index in `appends` of each event.
     numbers: FxMap<i64, usize>,
 }
@@ -61,8 +61,8 @@ pub struct View<'a> {
 
 /// An append that took effect, or may have.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Append<'a> {
-    pub(super) op: OpView<'a>,
+pub(crate) struct Append<'a> {
+    pub(crate) op: OpView<'a>,
     pub(super) event: i64,
     pub(super) stream: &'a Value,
     /// The version that the stream had to have.

@@ -61,8 +61,9 @@ pub(crate) fn descendants(root: Pid) -> Vec<Pid> {
 fn processes() -> impl Iterator<Item = (i32, i32)> {
     std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(|entry| {
         let pid = entry.file_name().to_str()?.parse().ok()?;
-        let stat = std::fs::read_to_string(entry.path().join("stat")).ok()?;
-        Some((pid, parent_if_alive(&stat)?))
+        // Linux cuts off the name of the program, perhaps within a character.
+        let stat = std::fs::read(entry.path().join("stat")).ok()?;
+        Some((pid, parent_if_alive(&String::from_utf8_lossy(&stat))?))
     })
 }
 
