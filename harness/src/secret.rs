@@ -284,7 +284,8 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let continued = ["\\\n", "\\\\\n", "\\\r\n"].iter().find_map(|it| value.strip_prefix(it));
         let value = continued.map_or(value, str::trim_start);
         let is_sql = name.eq_ignore_ascii_case("password") && value.starts_with('\'');
-        let is_argument = is_flag || is_sql || ["requirepass", "masterauth"].contains(&name);
+        let is_redis = ["requirepass", "masterauth"].contains(&&*name.to_ascii_lowercase());
+        let is_argument = is_flag && !name.starts_with("no-") || is_sql || is_redis;
         let is_assigned = separator.contains(['=', ':']);
         if !is_assigned && (!is_argument || separator.is_empty()) {
             continue;
@@ -369,6 +370,7 @@ mod tests {
             ("db \\\n\t-password a --token\tb", "db \\\n\t-password * --token\t*"),
             ("-password a '-token' b", "-password * '-token' *"),
             ("user=b pass=c", "user=b pass=*"),
+            ("CONFIG SET REQUIREPASS a", "CONFIG SET REQUIREPASS *"),
             ("db --token \\\\\n a --token \\\r\n b", "db --token \\\\\n * --token \\\r\n *"),
             ("db --server.password a -db.token b", "db --server.password * -db.token *"),
             ("CREATE USER u PASSWORD 'a b'", "CREATE USER u PASSWORD '*'"),
@@ -392,6 +394,7 @@ mod tests {
             "psql --no-password -h db",
             "db -no-password x {node}-token y -use-token -port 1",
             "cat {node}-admin.token x",
+            "db --auth.no-password --port 1",
             "http://h:80/me@x",
             "http://h:80?user=me@x",
             "password = ''\nclient = 'c'",

@@ -19,7 +19,7 @@ use super::jepsen_maps::{self, Draft, Notes};
 use super::{Format, Options, ParseResult, WriteError};
 use crate::history::{
     ADDS, ASKS, EventType, EventView, History, Names, OpIndex, ParsedHistory, Process,
-    ReadErrorKind, fields,
+    ReadErrorKind, fields, verb,
 };
 use crate::value::Value;
 use std::collections::BTreeMap;
@@ -105,10 +105,10 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
 
 /// Checks whether a line that is no event would be one with its type in lower case.
 fn is_misspelled(line: &str) -> bool {
-    let is_known =
-        |f| ADDS.contains(&f) || ASKS.contains(&f) || ["cas", "txn", "write"].contains(&f);
-    line.split_whitespace().nth(2).is_some_and(|f| is_known(f.trim_start_matches(':')))
-        && event_begin(&line.to_ascii_lowercase()) == Some(0)
+    let name = line.split_whitespace().nth(2).unwrap_or_default();
+    let f = verb(name.trim_start_matches(':'), || &Value::Null);
+    let is_known = ADDS.contains(&f) || ASKS.contains(&f) || ["cas", "txn", "write"].contains(&f);
+    is_known && event_begin(&line.to_ascii_lowercase()) == Some(0)
 }
 
 const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];

@@ -28,9 +28,10 @@ pub fn check(history: &History) -> CheckerReport {
             Some(reply) => {
                 answered += 1;
                 // Maelstrom records the whole body of the reply.
-                let is_body = reply.get("type").and_then(Value::as_str) == Some("echo_ok");
-                let is_right = |it: &Value| it == request || Some(it) == request.get("echo");
-                if reply != request && !(is_body && reply.get("echo").is_some_and(is_right)) {
+                let is = |it: &Value, kind| it.get("type").and_then(Value::as_str) == Some(kind);
+                let text = request.get("echo").filter(|_| is(request, "echo"));
+                let echoed = reply.get("echo").filter(|_| is(reply, "echo_ok"));
+                if reply != request && echoed.is_none_or(|it| it != request && Some(it) != text) {
                     let explain = || {
                         format!("{} should have echoed {request}, but answered {reply}.", name(&op))
                     };

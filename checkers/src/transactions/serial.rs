@@ -252,8 +252,7 @@ fn decide_in_stages(
     let strict = || Some((Decision::Possible, strict()?));
     let few = few_steps(registers, options);
     let is_costly = registers.sessions() > SESSIONS_MANY || is_ambiguous(registers);
-    let first = is_costly.then(strict).flatten();
-    match first.unwrap_or_else(|| decide(registers, goal, &few)) {
+    match is_costly.then(strict).flatten().unwrap_or_else(|| decide(registers, goal, &few)) {
         (Decision::Open, _) if options.steps > few.steps => {
             strict().unwrap_or_else(|| decide(registers, goal, options))
         }

@@ -28,10 +28,7 @@ impl std::ops::Deref for List {
     #[inline]
     fn deref(&self) -> &[Value] {
         let start = self.start as usize;
-        match &self.array {
-            Some(array) => &array[start..start + self.len as usize],
-            None => &[],
-        }
+        self.array.as_ref().map_or(&[], |array| &array[start..start + self.len as usize])
     }
 }
 

@@ -222,7 +222,7 @@ fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request>
     if let Some(registers) = requested.models_of(Family::Registers)
         && registers.iter().any(|model| *model != Model::Linearizable)
         && (linearizable::guess(history).contains(&ModelKind::Register)
-            || registers.iter().all(|it| *it == Model::Causal) && consistency::is_lists(history))
+            || registers == [Model::Causal] && consistency::is_lists(history))
         && !is_transactional(history)
     {
         return Some(Claims { registers, ..Claims::default() }.into());

@@ -64,7 +64,8 @@ impl ModelOptions {
 
     /// Returns the named models if all of them belong to this family.
     pub(super) fn models_of(&self, family: Family) -> Option<Vec<Model>> {
-        self.models.iter().map(|name| family.find(name)).collect()
+        let (all, mut seen) = (self.models.iter().map(|name| family.find(name)), BTreeSet::new());
+        all.filter(|model| seen.insert(*model)).collect()
     }
 
     /// Returns the named models if all of them can be checked without the order of versions.

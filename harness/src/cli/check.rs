@@ -273,7 +273,7 @@ fn write_minimal(
     if claims.guarantees.contains(&&checker::CAUSAL_REVERSE) && !claims.has_stale_reads {
         how.push_str(" with --workload causal-reverse --model strict-serializable");
     }
-    how.extend(claims.bank.total.map(|total| format!(" with --workload-opt total={total}")));
+    how.extend(claims.bank.total.map(|it| format!(" with -w bank --workload-opt total={it}")));
     if verdict.anomalies.first().is_some_and(|it| it.checker == checker::TIMESTAMPS.name) {
         how.push_str(" with --model strong-snapshot-isolation");
     }

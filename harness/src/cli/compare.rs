@@ -74,9 +74,10 @@ pub fn main(args: &Args, matches: &ArgMatches) -> Result<ExitCode> {
     }
     // Runs create the folder of the results, with its parents.
     let results = std::path::absolute(&args.options.output.results)?;
-    let is_made = |page: &PathBuf| page.parent().is_some_and(|it| results.starts_with(it));
-    let pages = args.html.iter().flat_map(std::path::absolute);
-    pages.filter(|it| !is_made(it)).try_for_each(|it| output::expect_folder(&it))?;
+    let is_made = |folder: &Path| args.targets.is_some() && results.starts_with(folder);
+    let page = args.html.as_ref().map(std::path::absolute).transpose()?;
+    let page = page.as_deref().filter(|it| !it.parent().is_some_and(is_made));
+    page.map_or(Ok(()), output::expect_folder)?;
     // All runs are resolved before anything is checked, so that errors are reported immediately.
     let runs = args.targets.as_ref().map(|targets| resolve(args, &configurations(targets)?));
     let runs = runs.transpose()?.unwrap_or_default();

@@ -21,6 +21,13 @@ const FILES: [&str; 7] = [
 ];
 
 #[test]
+fn regress_repeats_the_plan_in_the_folder_of_a_run() {
+    let bench = tempfile::tempdir().unwrap();
+    expect(&quorate(bench.path(), &["sim", "raft-kv", "--seed", "7", "--results", "one"]), 0);
+    expect(&quorate(bench.path(), &["regress", "one/latest"]), 0);
+}
+
+#[test]
 fn one_seed_gives_the_same_bytes_in_two_processes() {
     let bench = tempfile::tempdir().unwrap();
     for conditions in ["ideal", "random"] {

@@ -56,7 +56,7 @@ pub struct View<'a> {
     pub position: i64,
     /// The position that the reader required.
     pub(super) token: i64,
-    pub(super) sum: i64,
+    pub(crate) sum: i64,
 }
 
 /// An append that took effect, or may have.

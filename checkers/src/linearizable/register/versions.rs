@@ -231,9 +231,8 @@ impl<'a, 'b> Renaming<'a, 'b> {
                 Action::Write(_) => Action::Write(new),
                 // A crashed call whose value nobody observed can be omitted.
                 _ if old == NONE => continue,
-                Action::Read(_) => Action::Read(old),
-                Action::Cas(..) if new == NONE => Action::Read(old),
-                Action::Cas(..) => Action::Cas(old, new),
+                Action::Cas(..) if new != NONE => Action::Cas(old, new),
+                Action::Read(_) | Action::Cas(..) => Action::Read(old),
             };
             renamed.push(RegisterCall { action, ..*call });
         }
