@@ -283,7 +283,8 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         // A command may continue on the next line.
         let continued = ["\\\n", "\\\\\n", "\\\r\n"].iter().find_map(|it| value.strip_prefix(it));
         let value = continued.map_or(value, str::trim_start);
-        let is_sql = name.eq_ignore_ascii_case("password") && value.starts_with('\'');
+        let is_bare = !text[end..].starts_with(['\'', '"']) && !value.starts_with("';");
+        let is_sql = name.eq_ignore_ascii_case("password") && value.starts_with('\'') && is_bare;
         let is_redis = ["requirepass", "masterauth"].contains(&&*name.to_ascii_lowercase());
         let is_argument = is_flag && !name.starts_with("no-") || is_sql || is_redis;
         let is_assigned = separator.contains(['=', ':']);
@@ -394,6 +395,7 @@ mod tests {
             "psql --no-password -h db",
             "db -no-password x {node}-token y -use-token -port 1",
             "cat {node}-admin.token x",
+            "grep 'password' 'conf'; echo 'no password '; echo 'done'",
             "db --auth.no-password --port 1",
             "http://h:80/me@x",
             "http://h:80?user=me@x",

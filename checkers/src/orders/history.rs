@@ -479,7 +479,7 @@ fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value]
         |(field, _): &(Value, Value)| known.split(' ').any(|it| field.as_str() == Some(it));
     let has_message = text(value, "message").is_some_and(|it| !it.is_empty());
     let may_omit = |all: &&[_]| {
-        items.is_some()
+        items.or(value.get("accounts")).is_some_and(|it| !it.is_null())
             || value.get(name).or(value.get("accounts")).is_some() && !has_message
             || matches!(name, "moves" | "repeats")
             || all.iter().all(is_known)

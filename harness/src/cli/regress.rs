@@ -75,7 +75,7 @@ fn serves_load(FinishedRun { plan, history, .. }: &FinishedRun) -> bool {
 fn files(path: &Path) -> Result<Vec<PathBuf>> {
     if path.is_file() {
         return Ok(vec![path.to_path_buf()]);
-    } else if results::is_run(path) {
+    } else if results::is_run(path) && path.join(results::file::PLAN).is_file() {
         return Ok(vec![path.join(results::file::PLAN)]);
     }
     let cannot = |error| file_error(error, format!("cannot read {}", path.display()));

@@ -71,7 +71,8 @@ pub(super) fn without_old_feeds(history: &History) -> Option<(History, Value)> {
     let old = feeds.iter().filter_map(|feed| {
         let new = feed.sightings.iter().find(|seen| appended.contains(&(feed.key, seen.event)));
         let is_first = |op| feed.appends.first().is_none_or(|it| OpView::precedes(op, &it.op));
-        let is_old = |sum| sum != 0 && !appended.contains(&(feed.key, sum));
+        let is_unread = feed.polls.iter().all(|poll| poll.after > 0);
+        let is_old = |sum| is_unread && sum != 0 && !appended.contains(&(feed.key, sum));
         let views = feed.views.iter().filter(|view| is_first(&view.op) && is_old(view.sum));
         let passed = feed.polls.iter().map(|poll| poll.after).chain(views.map(|it| it.position));
         let positions = feed.sightings.iter().map(|seen| seen.position).chain(passed);

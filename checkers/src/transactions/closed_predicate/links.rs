@@ -31,9 +31,8 @@ impl Universe {
                 bases.get(key).is_some_and(|ends| ends.contains(&value))
             };
             let same = txns.iter().filter(is_based).map(|txn| (0, *txn)).collect();
-            self.findings.lost_updates(table, *key, same, |_| {
-                (table.value_text(value), table.value_json(value))
-            });
+            let describe = |_| (table.value_text(value), table.value_json(value));
+            self.findings.lost_updates(table, *key, same, describe);
         }
         if in_order {
             self.updates = updates;

@@ -69,10 +69,9 @@ fn check_read(
 pub(super) fn lost_updates(key: &Key<'_>, findings: &mut Findings) {
     let updates = key.visits.iter().filter(|visit| visit.left.is_some());
     let updates = updates.filter_map(|visit| Some((visit.found?, visit.txn))).collect();
-    let table = key.table;
-    findings.lost_updates(table, key.id, updates, |version| {
+    findings.lost_updates(key.table, key.id, updates, |version| {
         let value = key.versions[version as usize].value;
-        (table.value_text(value), table.value_json(value))
+        (key.table.value_text(value), key.table.value_json(value))
     });
 }
 
@@ -104,9 +103,8 @@ pub(super) fn among_repeats(
         let is_committed = outcome(run[0].txn) == Outcome::Ok;
         (is_committed && writes.get(&found) == Some(&1)).then_some((found.0, run[0].txn))
     });
-    registers.findings.lost_updates(table, key, updates.collect(), |value| {
-        (table.value_text(ValueId(value)), table.value_json(ValueId(value)))
-    });
+    let describe = |value| (table.value_text(ValueId(value)), table.value_json(ValueId(value)));
+    registers.findings.lost_updates(table, key, updates.collect(), describe);
 }
 
 fn add_garbage(shown: WrongRead<'_>, findings: &mut Findings) {
