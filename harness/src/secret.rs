@@ -383,6 +383,10 @@ mod tests {
             assert_eq!(shown, expected.replace('*', MARK));
             assert_eq!(reveal(&shown), text);
         }
+    }
+
+    #[test]
+    fn texts_without_passwords_stay_as_they_are() {
         for text in [
             "http://{ip}:4000",
             "postgres://me:$QUORATE_PASSWORD@db",
