@@ -198,7 +198,10 @@ impl<R: Clone> Disk<R> {
     pub(super) fn on_power_failure(&mut self) -> usize {
         match self.behaviour.survival {
             Survival::Nothing => {}
-            Survival::Prefix => self.make_some_durable(),
+            Survival::Prefix => {
+                self.make_some_durable();
+                self.rng.next_u64(); // Without this draw, known seeds would give other runs.
+            }
             Survival::Everything => self.make_durable(u64::MAX),
         }
         self.discard_unsynced()
