@@ -179,7 +179,13 @@ impl<'a> Set<'a> {
         let has_count = |op: OpView<'_>| {
             op.output().is_some_and(|result| result.as_int().is_some() && result != op.input())
         };
-        let echo = !group.ops().any(has_count);
+        // A remove of 0 that returns 0 may be either.
+        let echoes = |op: OpView<'_>| {
+            op.output() == Some(op.input())
+                && !op.input().is_null()
+                && (op.verb() != "remove" || *op.input() != Value::Int(0))
+        };
+        let echo = !group.ops().any(has_count) && group.ops().any(echoes);
         for op in group.ops() {
             match op.f().as_str() {
                 "add" | "broadcast" => set.element(op.input()).added(op),

@@ -221,7 +221,7 @@ impl Value {
     pub(crate) fn is_default(&self) -> bool {
         matches!(self, Value::Int(0) | Value::Bool(false))
             || self.as_str() == Some("")
-            || self.as_map().is_some_and(<[_]>::is_empty)
+            || self.is_empty_collection()
     }
 
     /// Returns the items of a list or a set, or else the value itself.
@@ -246,7 +246,7 @@ impl Value {
     /// Returns whether this is an error of Maelstrom, has one in `error` (Go writes it as `{}`), or
     /// has `false` in a field of [`APPLIED`] or in the first column. A list or tag may wrap it.
     pub fn has_error(&self) -> bool {
-        let is_blank = |it: &Value| it.is_null() || it.is_default() || it.is_empty_collection();
+        let is_blank = |it: &Value| it.is_null() || it.is_default();
         self.get("error").is_some_and(|it| it.as_map().is_some() || !is_blank(it))
             || self.get("type").and_then(Value::as_str) == Some("error")
             || APPLIED.iter().any(|it| self.get(it) == Some(&Value::Bool(false)))

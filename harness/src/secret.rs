@@ -283,7 +283,7 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         // A command may continue on the next line.
         let continued = ["\\\n", "\\\\\n", "\\\r\n"].iter().find_map(|it| value.strip_prefix(it));
         let value = continued.map_or(value, str::trim_start);
-        let is_bare = !text[end..].starts_with(['\'', '"']) && !value.starts_with("';");
+        let is_bare = !text[end..].starts_with(['\'', '"']) && !value.starts_with("'; ");
         let is_sql = name.eq_ignore_ascii_case("password") && value.starts_with('\'') && is_bare;
         let is_redis = ["requirepass", "masterauth"].contains(&&*name.to_ascii_lowercase());
         let is_argument = is_flag && !name.starts_with("no-") || is_sql || is_redis;
@@ -374,7 +374,7 @@ mod tests {
             ("CONFIG SET REQUIREPASS a", "CONFIG SET REQUIREPASS *"),
             ("db --token \\\\\n a --token \\\r\n b", "db --token \\\\\n * --token \\\r\n *"),
             ("db --server.password a -db.token b", "db --server.password * -db.token *"),
-            ("CREATE USER u PASSWORD 'a b'", "CREATE USER u PASSWORD '*'"),
+            ("CREATE USER u PASSWORD ';a b'", "CREATE USER u PASSWORD '*'"),
             ("PASSWORD \\\n  'a'", "PASSWORD \\\n  '*'"),
             (r"sh -c 'db --password '\''a'\'", r"sh -c 'db --password '\''*'\'"),
             ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),

@@ -66,10 +66,14 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
                 _ if begins_test && !drafts.is_empty() => {
                     return Err((at, super::syntax("a second test begins here; split the log")));
                 }
+                _ if is_misspelled(line, &open) => {
+                    let problem = "expected the type invoke, ok, fail or info, in lower case";
+                    return Err((at, super::syntax(problem)));
+                }
                 _ if is_log => notes.count("came from other parts of the log, which are ignored"),
-                _ if is_other && !is_misspelled(line) => {}
+                _ if is_other => {}
                 // An error printed as plain text can have several lines.
-                Some(error @ (Value::Str(_) | Value::Symbol(_))) if !is_misspelled(line) => {
+                Some(error @ (Value::Str(_) | Value::Symbol(_))) => {
                     let first = || error.as_str().unwrap_or_default().to_owned();
                     long_errors.entry(drafts.len() - 1).or_insert_with(first).extend(["\n", line]);
                 }
@@ -103,12 +107,15 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
     Ok(parsed)
 }
 
-/// Checks whether a line that is no event would be one with its type in lower case.
-fn is_misspelled(line: &str) -> bool {
+/// Checks whether a line that is no event would be one with its type in lower case, or with any
+/// other type if its process has an `open` operation.
+fn is_misspelled(line: &str, open: &BTreeMap<Process, Value>) -> bool {
     let name = line.split_whitespace().nth(2).unwrap_or_default();
     let f = verb(name.trim_start_matches(':'), || &Value::Null);
     let is_known = ADDS.contains(&f) || ASKS.contains(&f) || ["cas", "txn", "write"].contains(&f);
-    is_known && event_begin(&line.to_ascii_lowercase()) == Some(0)
+    let client = line.split([' ', '\t']).next().and_then(|it| it.parse().ok());
+    let is_open = client.is_some_and(|it| open.contains_key(&Process::Client(it)));
+    is_known && (is_open || event_begin(&line.to_ascii_lowercase()) == Some(0))
 }
 
 const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];

@@ -359,7 +359,7 @@ fn old_values<'a>(
             let found = first().map(|read| read.value);
             values.extend(found.filter(|it| (repeats || known.contains(*it)) && !is_missed(it)));
         }
-        let is_usual = |value: &Value| known.contains(value) || is_blank(value);
+        let is_usual = |value: &Value| known.contains(value) || value.is_default();
         let is_old = |read: &&&Access<'_>| !begun.contains_key(read.value) || is_unwritten(read);
         values.extend(tries.iter().filter(is_old).map(|it| it.value).filter(|it| is_usual(it)));
         // A refused `cas`, or a read of `null` beside a delete, may contradict the guess.
@@ -383,7 +383,7 @@ fn first_writes<'a>(accesses: &[Access<'a>]) -> BTreeMap<&'a Value, OpIndex> {
     for (at, write) in accesses.iter().enumerate().filter(|(_, it)| it.writes) {
         let is_try = |it: &&Access<'_>| it.begin == write.begin && !it.writes && it.end.is_none();
         let since = match accesses[..at].last().filter(is_try) {
-            Some(old) if is_blank(write.value) => seen.get(old.value).copied(),
+            Some(old) if write.value.is_default() => seen.get(old.value).copied(),
             _ => Some(write.begin),
         };
         if let Some(since) = since.map(|since| since.max(write.begin)) {
@@ -391,11 +391,6 @@ fn first_writes<'a>(accesses: &[Access<'a>]) -> BTreeMap<&'a Value, OpIndex> {
         }
     }
     begun
-}
-
-/// Returns whether a register commonly has this value before its first write.
-fn is_blank(value: &Value) -> bool {
-    value.is_default() || value.as_items() == Some(&[])
 }
 
 /// The key of an operation, and the object that it accesses within a transaction.
@@ -469,7 +464,7 @@ fn collect<'a>(
             add(None, old, false);
             // One that replaces a value by itself cannot be the origin of that value.
             // Nor is one that failed the origin of a usual initial value.
-            if new != old && (op.outcome != EventType::Fail || !is_blank(new)) {
+            if new != old && (op.outcome != EventType::Fail || !new.is_default()) {
                 add(None, new, true);
             }
         }

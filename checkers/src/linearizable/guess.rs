@@ -76,6 +76,8 @@ fn counters_and_sets(history: &History) -> Vec<ModelKind> {
         vec![ModelKind::Counter]
     } else if history.initial().as_items().is_some() || history.ops().any(needs_set) {
         vec![ModelKind::GrowOnlySet]
+    } else if history.initial().is_number() {
+        vec![ModelKind::Counter]
     } else {
         vec![ModelKind::GrowOnlySet, ModelKind::Counter]
     }

@@ -475,16 +475,20 @@ fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value]
     let items = value.get(name).filter(|it| !it.is_null());
     // Go omits an empty list, but a result with other fields than these may be an error.
     let known = "now orders moves service initial accounts effects repeats";
-    let is_known =
-        |(field, _): &(Value, Value)| known.split(' ').any(|it| field.as_str() == Some(it));
-    let has_message = text(value, "message").is_some_and(|it| !it.is_empty());
-    let may_omit = |all: &&[_]| {
-        items.or(value.get("accounts")).is_some_and(|it| !it.is_null())
-            || value.get(name).or(value.get("accounts")).is_some() && !has_message
-            || matches!(name, "moves" | "repeats")
-            || all.iter().all(is_known)
+    let is_known = |field: &Value| known.split(' ').any(|it| field.as_str() == Some(it));
+    let may_omit = |all: &&[(Value, Value)]| {
+        let mut others = all.iter().filter(|it| !is_known(&it.0));
+        let has_accounts = matches!(value.get("accounts").and_then(Value::as_map), Some([_, ..]));
+        let may_be_error = text(value, "message").is_some_and(|it| !it.is_empty())
+            || others.clone().any(|it| matches!(it.1, Value::Int(400..600)));
+        // The list may have another name.
+        let has_list = others.clone().any(|it| matches!(it.1.as_items(), Some([_, ..])));
+        let is_shown = value.get(name).or(value.get("accounts")).is_some();
+        !has_list && (has_accounts || is_shown && !may_be_error) || others.next().is_none()
     };
-    let items = value.as_map().filter(may_omit).and(items.map_or(Some(&[][..]), Value::as_items));
+    let is_optional = items.is_some() || matches!(name, "moves" | "repeats");
+    let fields = value.as_map().filter(|all| is_optional || may_omit(all));
+    let items = fields.and(items.map_or(Some(&[][..]), Value::as_items));
     items.ok_or_else(|| malformed(op, &format!("a map with a list of {name}")))
 }
 

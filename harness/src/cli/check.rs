@@ -269,20 +269,24 @@ fn write_minimal(
     let objects = &claims.objects;
     let named =
         objects.first().filter(|it| it.name() == "set" || linearizable::guess(small) != *objects);
-    let mut how = named.map(|it| format!(" with --model {}", it.name())).unwrap_or_default();
+    let mut options = Vec::from_iter(named.map(|it| format!("--model {}", it.name())));
     if claims.guarantees.contains(&&checker::CAUSAL_REVERSE) && !claims.has_stale_reads {
-        how.push_str(" with --workload causal-reverse --model strict-serializable");
+        options.push("--workload causal-reverse --model strict-serializable".to_owned());
     }
-    how.extend(claims.bank.total.map(|it| format!(" with -w bank --workload-opt total={it}")));
+    options.extend(claims.guarantees.contains(&&checker::BANK).then(|| "-w bank".to_owned()));
+    options.extend(claims.bank.total.map(|it| format!("--workload-opt total={it}")));
     if verdict.anomalies.first().is_some_and(|it| it.checker == checker::TIMESTAMPS.name) {
-        how.push_str(" with --model strong-snapshot-isolation");
+        options.push("--model strong-snapshot-isolation".to_owned());
     }
+    let order = claims.transactions.as_ref().and_then(|it| it.transaction_order.as_ref());
+    options.extend(order.map(|it| format!("--transaction-order {it}")));
     if claims.variant != Variant::Plain {
         let name = claims.variant.name().trim_end_matches("-linearizable");
-        how.extend([if how.is_empty() { " with" } else { "" }, " --variant ", name]);
+        options.push(format!("--variant {name}"));
         let clients = claims.clients.filter(|_| claims.variant == Variant::Durable);
-        how.extend(clients.map(|count| format!(" --clients {count}")));
+        options.extend(clients.map(|count| format!("--clients {count}")));
     }
+    let how = format!("{}{}", if options.is_empty() { "" } else { " with " }, options.join(" "));
     let (kept, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
     if deadline.left().is_zero() {
         errln!("the time limit ended the shrinking at {kept} of {all}; the history fails{how}");

@@ -71,9 +71,9 @@ pub(super) fn without_old_feeds(history: &History) -> Option<(History, Value)> {
     let old = feeds.iter().filter_map(|feed| {
         let new = feed.sightings.iter().find(|seen| appended.contains(&(feed.key, seen.event)));
         let is_first = |op| feed.appends.first().is_none_or(|it| OpView::precedes(op, &it.op));
-        let is_unread = feed.polls.iter().all(|poll| poll.after > 0);
-        let is_old = |sum| is_unread && sum != 0 && !appended.contains(&(feed.key, sum));
-        let views = feed.views.iter().filter(|view| is_first(&view.op) && is_old(view.sum));
+        let is_unread = feed.polls.iter().all(|poll| poll.after > 0 || poll.last == 0);
+        let views = feed.views.iter().filter(|it| is_unread && it.sum != 0 && is_first(&it.op));
+        let views = views.filter(|it| it.position > 1 || !appended.contains(&(feed.key, it.sum)));
         let passed = feed.polls.iter().map(|poll| poll.after).chain(views.map(|it| it.position));
         let positions = feed.sightings.iter().map(|seen| seen.position).chain(passed);
         let before = 1..new.map_or(i64::MAX, |seen| seen.position);

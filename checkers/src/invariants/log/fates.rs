@@ -328,8 +328,8 @@ fn find(
     };
     let key = || name(&steps.keys[message.key as usize]);
     if let Some(reading) = missed_by.filter(|reading| is_due(steps, message, reading)) {
-        let at_most =
-            message.offset.or(log.first_new.filter(|_| message.is_initial).map(|it| it - 1));
+        let first_new = log.first_new.filter(|_| message.is_initial);
+        let at_most = message.offset.or(first_new.map(|it| it.saturating_sub(1)));
         let is_passed = at_most.is_some() && at_most < reading.reached;
         // A message that came after the empty polls was only late.
         let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
