@@ -72,11 +72,15 @@ impl History {
         let initial = self.initial_items().filter(|_| *self.initial() != false.into());
         let stored = stored.chain(initial.flat_map(Value::items_or_self));
         let forms = LazyCell::new(|| stored.filter_map(error_form).collect::<BTreeSet<_>>());
-        let (mut used, mut late_inits) = (BTreeSet::new(), BTreeSet::new());
+        let (mut used, mut late_inits, mut inits) =
+            (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
         for op in updates().filter(|op| op.outcome != EventType::Fail) {
             if op.f().as_str() != "init" {
                 used.insert(op.key());
-            } else if used.contains(&op.key()) || !self.initial().is_null() {
+            } else if used.contains(&op.key())
+                || !self.initial().is_null()
+                || *inits.entry(op.key()).or_insert(op.input()) != op.input()
+            {
                 // Only such an `init` can have found a value.
                 late_inits.insert(op.position);
             }
@@ -90,6 +94,9 @@ impl History {
                 names.contains(op.f())
                     || !names.is_empty()
                         && (op.verb() == "cas" || late_inits.contains(&op.position))
+            }
+            Some(row) if op.verb() == "write" && matches!(row.as_list(), Some([Value::Null])) => {
+                sets(op) && row != op.input() && names.contains(op.f())
             }
             Some(Value::Bool(false)) => {
                 matches!(op.verb(), "assign" | "compact" | "redrive" | "request" | "subscribe")

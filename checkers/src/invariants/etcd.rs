@@ -114,6 +114,9 @@ pub fn check(history: &History) -> CheckerReport {
     // After a wrong revision or result, most of what follows is wrong too.
     if findings.figures.found.is_empty() {
         replay::check(&requests, &order, &watches, &mut findings);
+        if !findings.figures.found.is_empty() && watches::may_hide_empty(&watches, &requests) {
+            findings.give_up("`null` in a watch may be an empty value; record it as \"\"".into());
+        }
     }
     if findings.figures.found.is_empty() {
         watches::check(&watches, &requests, &mut findings);

@@ -69,7 +69,7 @@ fn counters_and_sets(history: &History) -> Vec<ModelKind> {
         _ => op.f().as_str() != "add",
     };
     let needs_set = |op: OpView<'_>| match op.verb() {
-        "read" => op.output().is_some_and(|result| !result.is_null()),
+        "read" => op.output().is_some_and(|result| !result.is_null() && !result.has_error()),
         _ => op.input().as_int().is_none(),
     };
     if history.ops().any(needs_counter) {
@@ -195,7 +195,8 @@ fn registers(history: &History) -> Vec<ModelKind> {
         let alike = |op: OpView<'_>| {
             // A delete writes null, which also empties a text. An empty list may be read as null.
             let may_be_null = !reads(&op) || *kind == ModelKind::AppendList;
-            let value = if reads(&op) { op.output() } else { Some(op.input()) };
+            let found = op.output().filter(|it| !it.has_error());
+            let value = if reads(&op) { found } else { Some(op.input()) };
             value.is_none_or(|it| it.kind() == initial.kind() || it.is_null() && may_be_null)
         };
         history.ops().all(alike)

@@ -1004,3 +1004,13 @@ fn a_run_with_recorded_operations_is_repeated_by_its_command() {
     expect(&run(plan["command"].as_str().unwrap().strip_prefix("quorate ").unwrap()), 1);
     assert!(history == read("history.jsonl").unwrap());
 }
+
+#[test]
+fn a_history_that_fits_a_list_is_not_blamed_as_a_register() {
+    let bench = tempfile::tempdir().unwrap();
+    let steps = [("write", json!([])), ("read", json!([])), ("read", json!(null))];
+    write(&bench.path().join("h.jsonl"), &steps.map(|(f, value)| (0, f, "x", value)));
+    let text = String::from_utf8(quorate(bench.path(), &["compare", "h.jsonl"]).stdout).unwrap();
+    let cell = text.lines().find_map(|line| line.strip_prefix("linearizable"));
+    assert_eq!(cell.map(str::trim), Some("unknown"), "{text}");
+}

@@ -2,10 +2,10 @@
 //! transactions, and those that any watch reported. The replay has confirmed the latter.
 
 use super::super::watch::{KnownChange, Message, Watch as Progress};
-use super::{Findings, Request};
+use super::{Action, EMPTY, Findings, Request, Step};
 use crate::history::OpView;
 use crate::value::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The keys of a watch.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -125,4 +125,20 @@ fn check_one<'a>(watch: &Watch<'a>, known: &[KnownChange<'a>], findings: &mut Fi
         progress.take(*op, &Message { revision: *revision, changes }, known, findings);
     }
     progress.find_gaps(known, findings);
+}
+
+/// Returns whether watches report `null`, and never `""`, for keys that got an empty value.
+pub(super) fn may_hide_empty(watches: &[Watch<'_>], requests: &[Request<'_>]) -> bool {
+    let branches = requests.iter().flat_map(|request| match &request.action {
+        Action::Txn(txn) => txn.branches.as_slice(),
+        _ => &[],
+    });
+    let puts = branches.flatten().filter_map(Step::change).filter(|it| *it.1 == EMPTY);
+    let keys: BTreeSet<_> = puts.map(|it| it.0).collect();
+    let changes = watches.iter().flat_map(|it| &it.messages).flat_map(|it| &it.2);
+    let values = changes.filter(|it| keys.contains(it.key)).flat_map(|it| {
+        it.previous.as_list().and_then(<[Value]>::first).into_iter().chain([it.value])
+    });
+    let values: BTreeSet<_> = values.collect();
+    values.contains(&Value::Null) && !values.contains(&EMPTY)
 }

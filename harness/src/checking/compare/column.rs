@@ -244,7 +244,12 @@ fn add_doubts(
             first.values().find_map(change_of_other_keys(history))
         })
     };
-    if let Some(why) = doubt(None) {
+    let as_list = || {
+        (objects == [ModelKind::Register, ModelKind::AppendList]).then_some(())?;
+        let both = linearizable::check_each(history, &objects, options);
+        both.why.filter(|_| both.valid == Valid::Unknown)
+    };
+    if let Some(why) = doubt(None).or_else(as_list) {
         // The linearizability of lists is decided without their result for `causal`.
         let is_certain = family(history).is_none() && doubt(Some(Model::Causal)).is_none();
         let mut doubted = models(cells, Valid::False);
