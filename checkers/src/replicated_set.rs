@@ -127,9 +127,13 @@ pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("set").only(history, &["add", "broadcast", "remove", "read"]);
     findings.need_real_time(history);
     findings.need_keys(&history.ops().filter(changes_or_shows), &["add", "broadcast"]);
+    let numbers = || history.ops().filter_map(|op| Some((op, op.output()?.as_int()?)));
+    // A remove of 0 that returns 0 may have returned its element or a count.
+    let echo = numbers().all(|(op, it)| op.input().as_int() == Some(it))
+        && numbers().any(|(op, it)| op.verb() != "remove" || it != 0);
     let mut tally = Tally::default();
     for group in history.by_key().groups() {
-        let mut set = Set::new(history, &group, begin, &mut findings);
+        let mut set = Set::new(history, &group, begin, echo, &mut findings);
         if set.phase.is_left_out(&group, set.reads.iter().map(|read| read.op)) {
             (set.finality, set.doubt) = (Finality::None, final_phase::LEFT_OUT);
         }
@@ -159,6 +163,7 @@ impl<'a> Set<'a> {
         history: &'a History,
         group: &KeyGroup<'a>,
         begin: Option<EventView<'_>>,
+        echo: bool,
         findings: &mut Findings,
     ) -> Set<'a> {
         let mut set = Set {
@@ -176,16 +181,6 @@ impl<'a> Set<'a> {
         for value in findings.initial_items(history, group.key) {
             set.element(value).is_initial = true;
         }
-        let has_count = |op: OpView<'_>| {
-            op.output().is_some_and(|result| result.as_int().is_some() && result != op.input())
-        };
-        // A remove of 0 that returns 0 may be either.
-        let echoes = |op: OpView<'_>| {
-            op.output() == Some(op.input())
-                && !op.input().is_null()
-                && (op.verb() != "remove" || *op.input() != Value::Int(0))
-        };
-        let echo = !group.ops().any(has_count) && group.ops().any(echoes);
         for op in group.ops() {
             match op.f().as_str() {
                 "add" | "broadcast" => set.element(op.input()).added(op),

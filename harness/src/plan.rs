@@ -276,8 +276,8 @@ impl Plan {
             nemesis::at_least(self.nemesis_min, interval, length, |interval, length| {
                 nemesis::schedule(kinds, interval, length, &self.members(), self.seed)
             });
-        // Otherwise a short run could miss with all its faults.
-        if self.is_leaderless() && nemesis::is_aimed_at_leaders(&self.schedule) {
+        // Otherwise a fault would wait for a leader in vain, and delay those after it.
+        if self.is_leaderless() {
             let members = self.members();
             nemesis::aim_at_random_nodes(&mut self.schedule, &members, self.seed);
         }

@@ -135,7 +135,13 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
     let status = status(returned);
     // PostgreSQL has the count in a tag, and its `RETURNING` gives no row.
     let is_zero = ["0", "[]", "update 0", "delete 0", "insert 0 0"].contains(&status.as_str());
-    matches!(status.as_str(), "false" | "f") || counts && is_zero
+    // MongoDB counts the documents that an update has matched.
+    let is_unmatched = ["matchedCount", "matched_count"]
+        .map(|it| returned.get(it))
+        .contains(&Some(&Value::Int(0)));
+    matches!(status.as_str(), "false" | "f")
+        || returned.get("success") == Some(&Value::Bool(false))
+        || counts && (is_zero || is_unmatched)
 }
 
 /// Returns the text of a result, or of the only column of a row, in lower case.
@@ -214,6 +220,8 @@ mod tests {
         ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "[]", Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#""UPDATE 0""#, Err("must be `fail`")),
+        ("register", "cas", "[1,2]", r#"{"matchedCount":0,"n":0}"#, Err("must be `fail`")),
+        ("register", "cas", "[1,2]", r#"{"success":false,"v":3}"#, Err("must be `fail`")),
         ("g2", "insert", "1", r#""INSERT 0 1""#, Ok("1")),
         ("set", "remove", "1", r#""Changed: 1  Warnings: 0""#, Ok("1")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),

@@ -29,7 +29,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// empty may as well be the value of a register.
 pub fn is_lists(history: &History) -> bool {
     let reads = || history.ops().filter(|op| op.verb() == "read");
-    let results = || reads().filter_map(|op| op.output()).filter(|list| !list.is_null());
+    let is_error = |it: &Value| it.has_error() && it.as_list().is_none();
+    let results =
+        || reads().filter_map(|op| op.output()).filter(|it| !it.is_null() && !is_error(it));
     let appends = history.ops().filter(|op| op.f().as_str() == "append").count();
     let fits = |list: &Value| list.as_list().is_some_and(|list| appends > 0 || list.is_empty());
     appends + reads().count() == history.operations().len()
@@ -61,14 +63,16 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
         Some([only]) => adds_status || !only.is_success(),
         other => other.is_some_and(|it| !it.is_empty()),
     };
-    let mut appends = history.ops().filter(|op| op.verb() == "append" && is_list(op));
-    match appends.find(|op| op.output() != Some(op.input()) && success(op).is_none()) {
-        Some(op) => Err(format!(
-            "the append at index {} returned a list, not its element or a status",
-            op.invoke.index
-        )),
-        None => Ok(None),
-    }
+    let unclear = history.ops().find_map(|op| {
+        let (result, at) = (op.output()?, op.invoke.index);
+        let returned = match op.verb() {
+            "read" => result.as_list_or_null().is_none().then_some("an error"),
+            _ if result == op.input() || success(&op).is_some() => None,
+            _ => is_list(&op).then_some("a list, not its element or a status"),
+        };
+        Some(format!("the {} at index {at} returned {}", op.verb(), returned?))
+    });
+    unclear.map_or(Ok(None), Err)
 }
 
 /// What is assumed about an element that was appended several times.
@@ -210,7 +214,7 @@ fn elements<'a>(
             ("append", _) if outcome(&op) != EventType::Fail => {
                 (std::slice::from_ref(op.input()), Action::Write)
             }
-            ("read", Some(list)) => {
+            ("read", Some(list)) if list.as_list_or_null().is_some() => {
                 let new = list.as_list().unwrap_or_default().strip_prefix(initial);
                 let text = || format!("does not begin with {}", history.initial());
                 (new.ok_or_else(|| wrong("not-causal", text()))?, Action::Read)

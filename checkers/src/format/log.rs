@@ -21,7 +21,7 @@ use crate::history::{
     ADDS, ASKS, EventType, EventView, History, Names, OpIndex, ParsedHistory, Process,
     ReadErrorKind, fields, verb,
 };
-use crate::value::Value;
+use crate::value::{Name, Value};
 use std::collections::BTreeMap;
 use std::io::Write;
 
@@ -31,13 +31,16 @@ const FIELDS: &str = "quorate.fields - ";
 const TIMED_OUT: &str = "timed-out";
 const REFUSED: &str = "precondition-failed";
 
+/// The name and the argument of the open operation of each client.
+type Open = BTreeMap<Process, (Name, Value)>;
+
 /// Reads the lines of a log, and skips lines of other parts of Jepsen. If the text `is_lossy`,
 /// U+FFFD has replaced bytes. That is an error in data, where different values would become equal.
 pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<ParsedHistory> {
     let mut names = Names::default();
     let mut notes = Notes::default();
     let mut drafts: Vec<Draft> = Vec::new();
-    let mut open: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut open = Open::new();
     // These grow in place, because a copy for each line would take quadratic time.
     let mut long_errors: BTreeMap<usize, String> = BTreeMap::new();
     let mut begin = 0;
@@ -108,14 +111,14 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
 }
 
 /// Checks whether a line that is no event would be one with its type in lower case, or with any
-/// other type if its process has an `open` operation.
-fn is_misspelled(line: &str, open: &BTreeMap<Process, Value>) -> bool {
-    let name = line.split_whitespace().nth(2).unwrap_or_default();
-    let f = verb(name.trim_start_matches(':'), || &Value::Null);
+/// other type if it names the `open` operation of its process.
+fn is_misspelled(line: &str, open: &Open) -> bool {
+    let name = line.split_whitespace().nth(2).unwrap_or_default().trim_start_matches(':');
+    let f = verb(name, || &Value::Null);
     let is_known = ADDS.contains(&f) || ASKS.contains(&f) || ["cas", "txn", "write"].contains(&f);
     let client = line.split([' ', '\t']).next().and_then(|it| it.parse().ok());
-    let is_open = client.is_some_and(|it| open.contains_key(&Process::Client(it)));
-    is_known && (is_open || event_begin(&line.to_ascii_lowercase()) == Some(0))
+    client.and_then(|it| open.get(&Process::Client(it))).is_some_and(|it| it.0.as_str() == name)
+        || is_known && event_begin(&line.to_ascii_lowercase()) == Some(0)
 }
 
 const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];
@@ -203,17 +206,13 @@ fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResul
 }
 
 /// Interprets the two conventions of the log. Returns whether it assumed a refusal.
-fn apply_conventions(
-    draft: &mut Draft,
-    open: &mut BTreeMap<Process, Value>,
-    is_porcupine: bool,
-) -> bool {
+fn apply_conventions(draft: &mut Draft, open: &mut Open, is_porcupine: bool) -> bool {
     let Some(process @ Process::Client(_)) = draft.process else { return false };
     if draft.kind == EventType::Invoke {
-        open.insert(process, draft.value.clone());
+        open.insert(process, (draft.f.clone(), draft.value.clone()));
         return false;
     }
-    let input = open.remove(&process).unwrap_or_default();
+    let input = open.remove(&process).map(|it| it.1).unwrap_or_default();
     if draft.kind == EventType::Ok || draft.error.is_some() {
         draft.error.take_if(|error| error.is_null());
     } else if draft.value.as_str() == Some(TIMED_OUT) {

@@ -58,7 +58,9 @@ impl History {
         let updates = || self.ops().filter(|op| adds(op) || sets(op));
         let has_status = |op: &OpView<'_>| {
             let is_status = |it: &Value| {
-                matches!(it.items_or_self(), [it] if it.is_success()) || adds(op) && it.is_number()
+                matches!(it.items_or_self(), [it] if it.is_success())
+                    || adds(op) && it.is_number()
+                    || it.as_list().is_some() && it.cell() == op.input()
             };
             op.output().is_some_and(|it| it != op.input() && is_status(it))
                 || adds(op) && success(op) == Some(true)
@@ -137,10 +139,13 @@ impl History {
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
     }
 
-    /// Returns the adds and removes that returned no row, if others return their argument in one.
+    /// Returns the changes that returned no row, if others return their argument in one.
     /// `RETURNING` does so for a change that had no effect.
     fn missing_rows(&self) -> impl Iterator<Item = (OpView<'_>, &Value)> {
-        let changes = self.ops().filter(|op| ADDS.contains(&op.verb()) || op.verb() == "remove");
+        let writes = |op: &OpView<'_>| op.verb() == "write" && !op.input().is_null();
+        let changes = self
+            .ops()
+            .filter(|op| ADDS.contains(&op.verb()) || op.verb() == "remove" || writes(op));
         let rows = changes.filter_map(|op| Some((op, op.output()?)));
         let rows = rows.filter(|(op, it)| it.as_list().is_some() && *it != op.input());
         let (own, others): (Vec<_>, Vec<_>) =

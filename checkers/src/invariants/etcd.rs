@@ -180,6 +180,11 @@ impl<'a> Request<'a> {
         rows.all(|row| row.get(1) != Some(&Value::Null)).then_some(Request { op, action, answer })
     }
 
+    /// Returns the steps of both branches of a transaction.
+    fn steps(&self) -> impl Iterator<Item = &Step<'a>> {
+        if let Action::Txn(txn) = &self.action { &txn.branches[..] } else { &[] }.iter().flatten()
+    }
+
     /// Returns the keys that a successful transaction changed, with their values.
     fn changes(&self) -> impl Iterator<Item = (&'a Value, &'a Value)> {
         let (steps, results) = match (&self.action, self.answer) {

@@ -479,10 +479,11 @@ fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value]
     let may_omit = |all: &&[(Value, Value)]| {
         let mut others = all.iter().filter(|it| !is_known(&it.0));
         let has_accounts = matches!(value.get("accounts").and_then(Value::as_map), Some([_, ..]));
-        let may_be_error = text(value, "message").is_some_and(|it| !it.is_empty())
-            || others.clone().any(|it| matches!(it.1, Value::Int(400..600)));
+        let is_code = |name| matches!(value.get(name), Some(Value::Int(400..)));
+        let may_be_error = ["code", "status"].into_iter().any(is_code)
+            || value.get("message").is_some_and(|it| it.as_str() > Some("") && !it.is_ok());
         // The list may have another name.
-        let has_list = others.clone().any(|it| matches!(it.1.as_items(), Some([_, ..])));
+        let has_list = others.clone().any(|it| matches!(it.1.as_list(), Some([Value::Map(_), ..])));
         let is_shown = value.get(name).or(value.get("accounts")).is_some();
         !has_list && (has_accounts || is_shown && !may_be_error) || others.next().is_none()
     };

@@ -14,7 +14,7 @@ use crate::terminal::{out, summary};
 use crate::text;
 use crate::{errln, outln};
 use anyhow::{Result, ensure};
-use quorate_checkers::checker;
+use quorate_checkers::checker::{self, Claims};
 use quorate_checkers::format;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable;
@@ -165,7 +165,10 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     if let Some(path) = &args.minimal {
         let shrinking = Request { timeout: deadline.left(), ..request.clone() };
         match deadline.run(move || checking::minimize(history, &shrinking, verdict)) {
-            Some(Some(small)) => write_minimal(path, &small, history, request, verdict, deadline)?,
+            Some(Some(small)) => {
+                let options = options_of(args, &small, &request.claims, verdict);
+                write_minimal(path, &small, history, &options, deadline)?;
+            }
             Some(None) => errln!("{} was not written: no violation was found", path.display()),
             None => write_text(path, None)?,
         }
@@ -255,37 +258,60 @@ fn staleness(verdict: &Verdict) -> &str {
     )
 }
 
-/// Writes the smallest failing part of a history.
-fn write_minimal(
-    path: &Path,
-    small: &History,
-    history: &History,
-    Request { claims, .. }: &Request,
-    verdict: &Verdict,
-    deadline: checking::Deadline,
-) -> Result<()> {
-    super::convert::write_as(path, small, format::Format::Jsonl)?;
+/// Returns the options with which the smallest part of a history fails: those that were given,
+/// and what the whole history or its plan has shown.
+fn options_of(args: &Args, small: &History, claims: &Claims, verdict: &Verdict) -> Vec<String> {
+    let given = &args.model_options;
+    let has = |checker| claims.guarantees.contains(&checker);
+    let own = [&checker::BANK, &checker::CAUSAL_REVERSE].into_iter().find(|it| has(*it));
+    let workload = args.workload.as_deref().or(own.map(|it| it.name));
     // A few operations may look like those of another type of object, or of the workload `set`.
-    let objects = &claims.objects;
-    let named =
-        objects.first().filter(|it| it.name() == "set" || linearizable::guess(small) != *objects);
-    let mut options = Vec::from_iter(named.map(|it| format!("--model {}", it.name())));
-    if claims.guarantees.contains(&&checker::CAUSAL_REVERSE) && !claims.has_stale_reads {
-        options.push("--workload causal-reverse --model strict-serializable".to_owned());
-    }
-    options.extend(claims.guarantees.contains(&&checker::BANK).then(|| "-w bank".to_owned()));
+    let looks_other = |it: &&str| *it == "set" || linearizable::guess(small) != claims.objects;
+    let shown = if has(&checker::CAUSAL_REVERSE) && !claims.has_stale_reads {
+        Some("strict-serializable")
+    } else if verdict.anomalies.first().is_some_and(|it| it.checker == checker::TIMESTAMPS.name) {
+        Some("strong-snapshot-isolation")
+    } else {
+        claims
+            .objects
+            .first()
+            .map(|it| it.name())
+            .filter(|it| workload.is_none() && looks_other(it))
+    };
+    let models =
+        given.models.iter().map(String::as_str).chain(shown.filter(|_| given.models.is_empty()));
+    let mut options = Vec::from_iter(workload.map(|it| format!("-w {it}")));
+    options.extend(models.map(|it| format!("--model {it}")));
+    options.extend(given.anomalies.iter().map(|it| format!("--anomaly {it}")));
+    options.extend(given.transaction_order.iter().map(|it| format!("--transaction-order {it}")));
+    let rules = [
+        ("sequential", given.sequential_keys),
+        ("linearizable", given.linearizable_keys),
+        ("wfr", given.wfr_keys),
+    ];
+    options.extend(rules.iter().filter(|it| it.1).map(|it| format!("--{}-keys", it.0)));
     options.extend(claims.bank.total.map(|it| format!("--workload-opt total={it}")));
-    if verdict.anomalies.first().is_some_and(|it| it.checker == checker::TIMESTAMPS.name) {
-        options.push("--model strong-snapshot-isolation".to_owned());
+    if claims.bank.negative == Some(true) {
+        options.push("--workload-opt negative-balances=yes".to_owned());
     }
-    let order = claims.transactions.as_ref().and_then(|it| it.transaction_order.as_ref());
-    options.extend(order.map(|it| format!("--transaction-order {it}")));
     if claims.variant != Variant::Plain {
         let name = claims.variant.name().trim_end_matches("-linearizable");
         options.push(format!("--variant {name}"));
         let clients = claims.clients.filter(|_| claims.variant == Variant::Durable);
         options.extend(clients.map(|count| format!("--clients {count}")));
     }
+    options
+}
+
+/// Writes the smallest failing part of a history, and says with which `options` it fails.
+fn write_minimal(
+    path: &Path,
+    small: &History,
+    history: &History,
+    options: &[String],
+    deadline: checking::Deadline,
+) -> Result<()> {
+    super::convert::write_as(path, small, format::Format::Jsonl)?;
     let how = format!("{}{}", if options.is_empty() { "" } else { " with " }, options.join(" "));
     let (kept, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
     if deadline.left().is_zero() {

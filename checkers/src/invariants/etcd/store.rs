@@ -40,14 +40,9 @@ impl<'a> Store<'a> {
     /// Returns an empty store that knows the leases of these requests, or `None` if an id was
     /// granted twice, or if a put uses one that may have been granted without an answer.
     pub(super) fn new(requests: &[Request<'_>]) -> Option<Store<'a>> {
-        let steps = requests.iter().flat_map(|request| match &request.action {
-            Action::Txn(txn) => txn.branches.as_slice(),
-            _ => &[],
-        });
-        let used: BTreeSet<i64> = steps
-            .flatten()
-            .filter_map(|step| if let Step::Put { lease, .. } = step { *lease } else { None })
-            .collect();
+        let lease = |it: &Step<'_>| if let Step::Put { lease, .. } = it { *lease } else { None };
+        let used: BTreeSet<_> =
+            requests.iter().flat_map(Request::steps).filter_map(lease).collect();
         let mut lives = BTreeMap::new();
         for request in requests {
             if let Action::Grant(lease) = request.action

@@ -2,7 +2,7 @@
 //! transactions, and those that any watch reported. The replay has confirmed the latter.
 
 use super::super::watch::{KnownChange, Message, Watch as Progress};
-use super::{Action, EMPTY, Findings, Request, Step};
+use super::{EMPTY, Findings, Request, Step};
 use crate::history::OpView;
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,18 +127,18 @@ fn check_one<'a>(watch: &Watch<'a>, known: &[KnownChange<'a>], findings: &mut Fi
     progress.find_gaps(known, findings);
 }
 
-/// Returns whether watches report `null`, and never `""`, for keys that got an empty value.
+/// Returns whether watches report `null`, and never `""`, where a put may have written that.
 pub(super) fn may_hide_empty(watches: &[Watch<'_>], requests: &[Request<'_>]) -> bool {
-    let branches = requests.iter().flat_map(|request| match &request.action {
-        Action::Txn(txn) => txn.branches.as_slice(),
-        _ => &[],
-    });
-    let puts = branches.flatten().filter_map(Step::change).filter(|it| *it.1 == EMPTY);
-    let keys: BTreeSet<_> = puts.map(|it| it.0).collect();
-    let changes = watches.iter().flat_map(|it| &it.messages).flat_map(|it| &it.2);
-    let values = changes.filter(|it| keys.contains(it.key)).flat_map(|it| {
-        it.previous.as_list().and_then(<[Value]>::first).into_iter().chain([it.value])
-    });
-    let values: BTreeSet<_> = values.collect();
+    let (mut emptied, mut values) = (BTreeSet::new(), BTreeSet::new());
+    for request in requests {
+        let puts = request.steps().filter_map(Step::change).filter(|it| *it.1 == EMPTY);
+        emptied.extend(puts.map(|(key, _)| (key, request.answer.map(|it| it.revision))));
+    }
+    for change in watches.iter().flat_map(|it| &it.messages).flat_map(|it| &it.2) {
+        let old = change.previous.as_list().and_then(|it| it.first().zip(it.get(1)?.as_int()));
+        let fits = |at| [None, Some(at)].iter().any(|at| emptied.contains(&(change.key, *at)));
+        let both = old.into_iter().chain([(change.value, change.revision)]);
+        values.extend(both.filter(|it| fits(it.1)).map(|it| it.0));
+    }
     values.contains(&Value::Null) && !values.contains(&EMPTY)
 }

@@ -246,8 +246,10 @@ fn add_doubts(
     };
     let as_list = || {
         (objects == [ModelKind::Register, ModelKind::AppendList]).then_some(())?;
-        let both = linearizable::check_each(history, &objects, options);
-        both.why.filter(|_| both.valid == Valid::Unknown)
+        let others = doubts::readings(history, &claims);
+        let all = [history].into_iter().chain(others.iter().map(|it| &it.0));
+        let mut all = all.map(|it| linearizable::check_each(it, &objects, options));
+        all.find(|both| both.valid == Valid::Unknown)?.why
     };
     if let Some(why) = doubt(None).or_else(as_list) {
         // The linearizability of lists is decided without their result for `causal`.

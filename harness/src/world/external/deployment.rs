@@ -100,12 +100,14 @@ impl Inner {
             file.folder = scratch.path().join("files");
             output::write_folder(&file.folder, file.embedded)?;
         }
-        let commands = members.iter().map(|node| file.commands(node.0));
-        let templates = commands.flat_map(|it| [it.start, it.client]).flatten();
-        let commands: Vec<_> = templates.map(|it| fill(&it, &options)).collect();
-        // A command may remove a stale lock.
+        let all = members.iter().map(|node| file.commands(node.0));
+        let filled = |template: Option<String>| Some(fill(&template?, &options));
+        let setups: Vec<_> = all.clone().filter_map(|it| filled(it.setup)).collect();
+        let commands: Vec<_> =
+            all.flat_map(|it| [it.start, it.client]).filter_map(filled).collect();
+        // A command may remove a stale lock, or the data of an earlier run.
         let removes = |part: &&str| words(part).any(|it| it.rsplit('/').next() == Some("rm"));
-        let parts = commands.iter().flat_map(|it| it.split([';', '&', '|', '\n']));
+        let parts = commands.iter().chain(&setups).flat_map(|it| it.split([';', '&', '|', '\n']));
         let stale: Vec<_> = parts.filter(removes).flat_map(words).collect();
         let names = commands.iter().flat_map(|it| words(it)).filter(|it| !stale.contains(it));
         let paths = names.map(|name| file.folder.join(name));
