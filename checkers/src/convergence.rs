@@ -21,7 +21,7 @@ use crate::figures::Quantiles;
 use crate::final_phase::{self, KeyPhase, key_text, plain};
 use crate::findings::{Findings, changes_or_shows};
 use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
-use crate::linearizable::describe::counted;
+use crate::linearizable::describe::{counted, shortened};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use serde_json::json;
@@ -190,9 +190,7 @@ fn compare<'a, 'b>(
     let mut by_value: BTreeMap<&Value, [usize; 2]> = BTreeMap::new();
     for (at, (_, read)) in chosen.iter().enumerate() {
         let [_, last] = by_value.entry(&reads[*read].value).or_insert([at; 2]);
-        if *read > chosen[*last].1 {
-            *last = at;
-        }
+        *last = std::cmp::max_by_key(at, *last, |at| chosen[*at].1);
     }
     let kept: BTreeSet<usize> = by_value.into_values().flatten().collect();
     let chosen: Vec<&'a Read<'b>> = kept.into_iter().map(|at| &reads[chosen[at].1]).collect();
@@ -308,11 +306,7 @@ fn shown(value: &Value) -> String {
     if let Some(items) = value.as_list() {
         return counted(items.len(), "element");
     }
-    let text = value.to_string();
-    if text.chars().count() <= SHOWN_MAX {
-        return text;
-    }
-    text.chars().take(SHOWN_MAX).chain("...".chars()).collect()
+    shortened(value.to_string(), SHOWN_MAX, "...")
 }
 
 /// Describes the elements that only one of two lists contains.

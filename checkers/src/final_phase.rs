@@ -379,10 +379,7 @@ pub(crate) fn final_reads<'a, V: PartialEq>(
         Some((goal, _)) => value == goal,
         None => possible(*read),
     };
-    let choose = |reads: &Vec<(V, usize)>| {
-        let (_, read) = reads.iter().find(wanted).or(reads.last())?;
-        Some(*read)
-    };
+    let choose = |reads: &[(V, usize)]| reads.iter().find(wanted).or(reads.last()).map(|it| it.1);
     let chosen = last.keys().zip(&values);
     chosen.filter_map(|((node, _), reads)| Some((*node, choose(reads)?))).collect()
 }

@@ -84,12 +84,7 @@ pub fn mask(output: &str) -> String {
 fn in_json(password: &str, more: fn(char) -> bool) -> String {
     let escape = |c: char| match c {
         '"' | '\\' => format!("\\{c}"),
-        _ if more(c) => c
-            .encode_utf16(&mut [0; 2])
-            .iter()
-            .map(|it| format!("\\u{it:04x}"))
-            .collect::<Vec<_>>()
-            .concat(),
+        _ if more(c) => text::json_escape(c),
         _ => c.into(),
     };
     password.chars().map(escape).collect()

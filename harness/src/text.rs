@@ -4,7 +4,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 pub(crate) use quorate_checkers::final_phase::key_text as plain;
 pub(crate) use quorate_checkers::linearizable::counted as count_plain;
 use quorate_checkers::verdict::Valid;
-use std::fmt::Write;
+use std::fmt::Display;
 
 /// The maximum length of a label, in characters; longer texts are cut.
 pub(crate) const LABEL_MAX: usize = 48;
@@ -24,15 +24,15 @@ pub(crate) fn visible(text: &str) -> String {
 pub(crate) fn visible_json(json: &str) -> String {
     let mut out = String::with_capacity(json.len());
     for c in json.chars() {
-        if is_invisible(c) && !matches!(c, '\t' | '\r') {
-            for unit in c.encode_utf16(&mut [0; 2]) {
-                let _ = write!(out, "\\u{unit:04x}");
-            }
-        } else {
-            out.push(c);
-        }
+        let is_escaped = is_invisible(c) && !matches!(c, '\t' | '\r');
+        if is_escaped { out.push_str(&json_escape(c)) } else { out.push(c) }
     }
     out
+}
+
+/// Writes a character as JSON escapes it, as in `\u202e`.
+pub(crate) fn json_escape(c: char) -> String {
+    join(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")), "")
 }
 
 /// Checks whether a character is a control character, has zero width, or overrides the direction
@@ -90,8 +90,7 @@ pub(crate) fn count(n: usize, one: &str) -> String {
 /// Formats `1234567` as `1,234,567`.
 pub(crate) fn thousands(n: u64) -> String {
     let digits: Vec<char> = n.to_string().chars().collect();
-    let groups: Vec<String> = digits.rchunks(3).rev().map(|group| group.iter().collect()).collect();
-    groups.join(",")
+    join(digits.rchunks(3).rev().map(String::from_iter), ",")
 }
 
 /// Formats a duration with three significant digits and a fitting unit, as in `1.25 ms`.
@@ -148,6 +147,11 @@ pub(crate) fn url(path: &str) -> String {
 /// Decodes the plus signs and percent escapes of a query. Invalid escapes stay as they are.
 pub(crate) fn from_url(text: &str) -> String {
     percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
+}
+
+/// Joins items with a separator.
+pub(crate) fn join(items: impl IntoIterator<Item = impl Display>, separator: &str) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
 }
 
 /// Joins items as in `a, b and c`.

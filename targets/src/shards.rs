@@ -61,7 +61,7 @@ use crate::bugs::Bug;
 use crate::node::{Config, Context, Input, Node, NodeId, Status};
 use crate::options::Reader;
 use coordinator::Coordinator;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -268,6 +268,13 @@ impl Shards {
             return self.own.push_back(message);
         }
         cx.send(to, message);
+    }
+
+    /// Sends a message to each of these nodes.
+    fn send_all(&mut self, to: &BTreeSet<NodeId>, message: &Message, cx: &mut Context<'_, Shards>) {
+        for node in to {
+            self.send(*node, message.clone(), cx);
+        }
     }
 }
 

@@ -190,9 +190,7 @@ fn wrong_order<'a>(
 ) -> Option<Anomaly> {
     let mut late = appends.next().filter(|_| is_unique(context))?;
     let early = appends.find(|append| {
-        if append.invoke.index > late.invoke.index {
-            late = *append;
-        }
+        late = std::cmp::max_by_key(*append, late, |op| op.invoke.index);
         let deadline = context.deadlines.and_then(|all| all.get(append.position));
         append.outcome == EventType::Ok && append.precedes(&late)
             || deadline.is_some_and(|last| last < late.invoke.index.0)

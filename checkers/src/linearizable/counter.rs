@@ -32,7 +32,7 @@ use super::options::Unknown;
 use crate::history::OpView;
 use crate::model::{Counter, CounterInput};
 use crate::verdict::Anomaly;
-use std::cmp::Reverse;
+use std::cmp::{Reverse, min_by_key};
 use std::collections::BinaryHeap;
 
 /// Checks one counter.
@@ -240,9 +240,7 @@ impl Steps {
         for (count, read) in &self.reads {
             match levels.last_mut() {
                 Some(level) if level.count == *count => {
-                    if read.end < level.first_end.end {
-                        level.first_end = *read;
-                    }
+                    level.first_end = min_by_key(level.first_end, *read, |moment| moment.end);
                     level.last_begin = *read; // Reads are sorted by their start.
                 }
                 last => {

@@ -85,6 +85,12 @@ pub fn counted(count: usize, noun: &str) -> String {
     if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
+/// Cuts a text after `max` characters, and shows the cut by `mark`.
+pub(crate) fn shortened(text: String, max: usize, mark: &str) -> String {
+    let Some((cut, _)) = text.char_indices().nth(max) else { return text };
+    format!("{}{mark}", &text[..cut])
+}
+
 /// Returns ` of key "k1"`, or nothing if there are no keys.
 pub(crate) fn of_key(key: Option<&Value>) -> String {
     key.map_or_else(String::new, |key| format!(" of key {key}"))

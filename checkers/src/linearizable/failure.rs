@@ -128,14 +128,11 @@ fn alternative<'a, S>(
     let shown = state(&alternative.state);
     let open: Vec<String> =
         alternative.possible.iter().take(5).map(|call| describe(&op(*call))).collect();
-    let why = if open.is_empty() {
-        format!(
-            "in state {shown}, {} is impossible, and no open operation can take effect first",
-            culprit.f()
-        )
-    } else {
-        format!("in state {shown}, {} is impossible, even after {}", culprit.f(), open.join(" or "))
+    let rest = match open.as_slice() {
+        [] => "and no open operation can take effect first".to_owned(),
+        open => format!("even after {}", open.join(" or ")),
     };
+    let why = format!("in state {shown}, {} is impossible, {rest}", culprit.f());
     Alternative {
         possible: list(&alternative.possible),
         impossible: list(&alternative.impossible),

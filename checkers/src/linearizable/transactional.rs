@@ -99,10 +99,8 @@ pub(super) fn initial_value<'a>(history: &History, ops: impl Iterator<Item = OpV
 fn groups(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Model>>, Unknown> {
     let mut ties = ValueGroups::default();
     let mut calls = Vec::new();
-    for (at, op) in context.group.ops().enumerate() {
-        if op.outcome == EventType::Fail {
-            continue;
-        }
+    let ops = context.group.ops().enumerate();
+    for (at, op) in ops.filter(|(_, op)| op.outcome != EventType::Fail) {
         let (accesses, _) = micro_operations(&op, op.input())?;
         let only_writes =
             !accesses.is_empty() && accesses.iter().all(|it| matches!(it, Access::Write(..)));

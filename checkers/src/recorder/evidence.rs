@@ -5,7 +5,7 @@ use super::check::{ExpectedModel, check};
 use crate::ambiguity::other_results;
 use crate::final_phase::key_text;
 use crate::history::{EventType, EventView, History, OpView};
-use crate::linearizable::describe::events;
+use crate::linearizable::describe::{events, shortened};
 use crate::linearizable::{self, Options};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -98,8 +98,5 @@ fn text(op: &OpView<'_>) -> String {
             text.push_str(" → null");
         }
     }
-    match text.char_indices().nth(TEXT_MAX) {
-        Some((at, _)) => format!("{}…", &text[..at]),
-        None => text,
-    }
+    shortened(text, TEXT_MAX, "…")
 }

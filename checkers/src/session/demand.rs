@@ -272,9 +272,7 @@ fn across(
             }
             let Some((session, place)) = sessions.written(read.version) else { continue };
             let known = seen.entry(session).or_insert((place, read.index));
-            if place > known.0 {
-                *known = (place, read.index);
-            }
+            *known = std::cmp::max_by_key((place, read.index), *known, |(place, _)| *place);
         }
     }
     Ok(())

@@ -128,17 +128,8 @@ impl Table {
     pub fn with_initial(initial: &Value) -> Table {
         let mut values = Interner::default();
         values.number(initial);
-        Table {
-            txns: Vec::new(),
-            ops: Vec::new(),
-            keys: Interner::default(),
-            values,
-            lists: Vec::new(),
-            elements: Vec::new(),
-            rows: Grouped::default(),
-            sessions: Vec::new(),
-            by_process: FxMap::default(),
-        }
+        let (txns, ops, keys, lists, elements, rows, sessions, by_process) = Default::default();
+        Table { txns, ops, keys, values, lists, elements, rows, sessions, by_process }
     }
 
     /// Returns the number of transactions.

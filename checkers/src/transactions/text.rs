@@ -2,6 +2,7 @@
 
 use super::table::{Action, KeyId, ListId, RowsId, Table, TxnId, ValueId};
 use crate::history::OpIndex;
+use crate::linearizable::describe::shortened;
 use crate::value::Value;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
@@ -21,13 +22,7 @@ pub(super) fn value(value: &Value) -> String {
             text.to_owned()
         }
         _ if value.is_null() => "nil".to_owned(),
-        _ => {
-            let text = value.to_string();
-            match text.char_indices().nth(60) {
-                Some((cut, _)) => format!("{}…", &text[..cut]),
-                None => text,
-            }
-        }
+        _ => shortened(value.to_string(), 60, "…"),
     }
 }
 

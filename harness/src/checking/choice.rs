@@ -241,9 +241,8 @@ fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request>
         _ => "a search for a serial order",
     };
     let methods: BTreeSet<&str> = isolation.iter().map(method).collect();
-    let methods: Vec<&str> = methods.into_iter().collect();
     let objects = if is_lists { "lists" } else { "registers whose version order is unknown" };
-    let source = format!("checked as {objects}, based on {}", methods.join(" and "));
+    let source = format!("checked as {objects}, based on {}", crate::text::join(methods, " and "));
     let claims = Claims { isolation, ..Claims::default() };
     Some(Request { source: Some(source), ..claims.into() })
 }

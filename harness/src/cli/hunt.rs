@@ -369,8 +369,7 @@ fn print_failures(tally: &Tally, style: Style) {
     if let Some(more @ 1..) = tally.failures.len().checked_sub(LISTED_MAX) {
         outln!("  and {more} more");
     }
-    let reasons: Vec<String> = by_reason.iter().map(|(why, n)| format!("{why} ×{n}")).collect();
-    outln!("  {}", reasons.join(", "));
+    outln!("  {}", text::join(by_reason.iter().map(|(why, n)| format!("{why} ×{n}")), ", "));
 }
 
 fn print_coverage(tally: &Tally, style: Style) {

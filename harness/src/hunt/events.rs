@@ -63,7 +63,7 @@ pub fn of_plan(plan: &Plan) -> Result<String> {
     }
     for Line { time, text, message } in lines {
         let route = message.map_or_else(String::new, |Route { from, to }| {
-            format!("  {} -> {}  ", names(&from), names(&to))
+            format!("  {} -> {}  ", text::join(from, " "), text::join(to, " "))
         });
         let _ = writeln!(out, "{:>11.3} ms  {route}{text}", time as f64 / 1e6);
     }
@@ -91,10 +91,6 @@ fn merge_messages(lines: Vec<Line>) -> Vec<Line> {
         }
     }
     merged
-}
-
-fn names(nodes: &[NodeId]) -> String {
-    nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(" ")
 }
 
 fn headline(plan: &Plan, trial: &Trial) -> String {

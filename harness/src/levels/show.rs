@@ -63,8 +63,7 @@ fn random(level: &Level) -> String {
     match &level.random {
         Some(StressResult::Unknown(why)) => format!("no result: {why}"),
         Some(StressResult::Found(found)) if !found.is_empty() => {
-            let each = found.iter().map(|(name, count)| format!("{name} ({count})"));
-            each.collect::<Vec<_>>().join(", ")
+            text::join(found.iter().map(|(name, count)| format!("{name} ({count})")), ", ")
         }
         Some(StressResult::Found(_)) => "nothing".to_owned(),
         None => "no result: interrupted".to_owned(),
@@ -112,8 +111,7 @@ fn describe(result: &StatementResult) -> String {
     let waited = result.waited.then(|| "waited for a lock".to_owned());
     let found = (!result.result.is_empty()).then(|| format!("found {}", result.result));
     let error = result.error.as_ref().map(|error| format!("refused: {error}"));
-    let parts: Vec<String> = [waited, found, error].into_iter().flatten().collect();
-    parts.join("; ")
+    text::join([waited, found, error].into_iter().flatten(), "; ")
 }
 
 /// Returns the table as a self-contained page, with all statements and results in collapsed

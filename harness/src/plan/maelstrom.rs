@@ -118,8 +118,7 @@ impl Maelstrom {
         if self.members.iter().copied().eq((0..plan.nodes).map(NodeId)) {
             flag("--node-count", plan.nodes.to_string());
         } else if self.members != members_by_default() {
-            let names: Vec<String> = self.members.iter().map(NodeId::to_string).collect();
-            flag("--nodes", names.join(","));
+            flag("--nodes", crate::text::join(&self.members, ","));
         }
         if plan.concurrency != self.members.len() {
             flag("--concurrency", plan.concurrency.to_string());

@@ -182,16 +182,10 @@ fn offset_label(offset: i64) -> String {
 /// For a real process, it also ends with the process.
 fn pieces(sources: &Sources<'_>, end: u64) -> Vec<Piece> {
     let (mut done, mut open) = (Vec::new(), BTreeMap::<String, Piece>::new());
-    let mut announced: Option<EventView<'_>> = None;
-    for event in sources.history.nemesis() {
+    for (begun, event, outcome) in windows::actions(sources.history) {
         if done.len() >= PIECES_MAX {
             break;
         }
-        let Some(outcome) = windows::outcome(event) else {
-            announced = Some(event);
-            continue;
-        };
-        let begun = announced.take().filter(|begun| begun.f() == event.f());
         if outcome != "installed" {
             continue;
         }

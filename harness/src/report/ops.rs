@@ -66,8 +66,7 @@ pub(super) fn label(op: &OpView<'_>) -> String {
     let words = match (op.f().as_str(), op.input(), value) {
         ("cas", Value::List(pair), _) if pair.len() == 2 => format!("cas {}→{}", pair[0], pair[1]),
         ("txn", _, Value::List(steps)) => {
-            let first = steps.iter().take(text::LABEL_MAX);
-            first.map(|step| mop(step, None)).collect::<Vec<_>>().join(", ")
+            text::join(steps.iter().take(text::LABEL_MAX).map(|step| mop(step, None)), ", ")
         }
         (f, _, Value::Null) if op.output().is_none() => f.to_owned(),
         (f, input, _) if op.short_result().is_some() => format!("{f} {input} → {value}"),

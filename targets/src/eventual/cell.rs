@@ -49,6 +49,13 @@ impl Cell {
         }
     }
 
+    /// Returns the merge of these cells, if there are any.
+    pub(super) fn merged<'a>(mut cells: impl Iterator<Item = &'a Cell>) -> Option<Cell> {
+        let mut merged = cells.next()?.clone();
+        cells.for_each(|cell| merged.merge(cell));
+        Some(merged)
+    }
+
     /// Merges this cell into the one under a key, or inserts it.
     pub(super) fn merge_into<K: Clone + Ord>(&self, cells: &mut BTreeMap<K, Cell>, key: &K) {
         match cells.get_mut(key) {

@@ -58,13 +58,6 @@ impl OpenRead {
     fn valid_replies(&self, homes: &[NodeId]) -> usize {
         self.replies.iter().filter(|(node, cell)| cell.is_some() || homes.contains(node)).count()
     }
-
-    fn merged(&self) -> Option<Cell> {
-        let mut cells = self.replies.values().flatten();
-        let mut merged = cells.next()?.clone();
-        cells.for_each(|cell| merged.merge(cell));
-        Some(merged)
-    }
 }
 
 impl OpenWrite {
@@ -243,7 +236,7 @@ impl Eventual {
         let operation = &read.operation;
         let replies = read.valid_replies(&self.homes(&operation.key));
         if !read.answered && replies >= operation.read_quorum {
-            let merged = read.merged();
+            let merged = Cell::merged(read.replies.values().flatten());
             if !self.is_recent_enough(operation, merged.as_ref()) {
                 self.record_state("replicas were behind a session");
             } else if operation.op.is_read_only() {
@@ -276,7 +269,7 @@ impl Eventual {
     /// Ends a read that is answered, and repairs outdated homes.
     fn end_read(&mut self, id: OperationId, read: &OpenRead, cx: &mut Context<'_, Eventual>) {
         cancel_timers(id, cx);
-        let Some(merged) = read.merged() else { return };
+        let Some(merged) = Cell::merged(read.replies.values().flatten()) else { return };
         if self.config.has(Bug::NoReadRepairNoAntiEntropy) {
             return;
         }

@@ -97,9 +97,7 @@ impl Invariants {
     fn drop_purged(&mut self, effects: &[Effect<Eventual>]) {
         for effect in effects {
             if let Effect::Append(Record::Purged { key, .. }) = effect {
-                self.held.values_mut().for_each(|held| {
-                    held.remove(key);
-                });
+                self.held.values_mut().for_each(|held| _ = held.remove(key));
             }
         }
     }

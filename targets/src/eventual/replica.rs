@@ -13,10 +13,7 @@ impl Eventual {
     /// Returns everything that this node stores under a key, including hints.
     pub fn cell(&self, key: &Key) -> Option<Cell> {
         let stored = self.hints.values().filter_map(|hints| hints.get(key));
-        let mut all = self.store.get(key).into_iter().chain(stored);
-        let mut cell = all.next()?.clone();
-        all.for_each(|other| cell.merge(other));
-        Some(cell)
+        Cell::merged(self.store.get(key).into_iter().chain(stored))
     }
 
     pub(super) fn on_put(

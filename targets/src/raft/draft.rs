@@ -58,9 +58,9 @@ impl<'a> ReadView<'a> {
         with_writes(value, key, self.over.iter().copied())
     }
 
-    /// Returns the keys with a prefix that may have a value.
-    fn keys_below(&self, prefix: &str) -> BTreeSet<String> {
-        let over = self.over.iter().map(|write| write.key());
+    /// Returns the keys with a prefix that may have a value, here or after the writes in `own`.
+    fn keys_below(&self, prefix: &str, own: &[Write]) -> BTreeSet<String> {
+        let over = self.over.iter().map(|write| write.key()).chain(own.iter().map(Write::key));
         let over = over.filter(|key| key.starts_with(prefix)).map(str::to_owned);
         self.store.keys_below(prefix).cloned().chain(over).collect()
     }
@@ -125,9 +125,7 @@ impl Draft {
 
     /// Returns the keys with a prefix that have a value, with their values, in key order.
     pub(crate) fn rows(&mut self, prefix: &str, view: &ReadView<'_>) -> Vec<(String, Value)> {
-        let mut keys = view.keys_below(prefix);
-        let own = self.writes.iter().map(Write::key);
-        keys.extend(own.filter(|key| key.starts_with(prefix)).map(str::to_owned));
+        let keys = view.keys_below(prefix, &self.writes);
         self.scanned.insert(prefix.to_owned());
         let row = |key: String| {
             let value = with_writes(view.get(&key), &key, self.writes.iter());

@@ -67,10 +67,9 @@ impl Shards {
         votes: &[(NodeId, bool)],
         cx: &mut Context<'_, Shards>,
     ) {
-        for to in self.acceptors(txn, participants) {
-            let (participants, votes) = (participants.clone(), votes.to_vec());
-            self.send(to, Message::Accept { txn, ballot, participants, votes }, cx);
-        }
+        let acceptors = self.acceptors(txn, participants);
+        let (participants, votes) = (participants.clone(), votes.to_vec());
+        self.send_all(&acceptors, &Message::Accept { txn, ballot, participants, votes }, cx);
     }
 
     /// Phase 2b: accepts votes, unless a higher ballot was promised.
@@ -118,10 +117,8 @@ impl Shards {
         let ballot = Ballot { round, node: self.config.id };
         consensus.leadership = Some(LeaderState { ballot, ..LeaderState::default() });
         let participants = consensus.participants.clone();
-        for to in self.acceptors(txn, &participants) {
-            let participants = participants.clone();
-            self.send(to, Message::StartBallot { txn, ballot, participants }, cx);
-        }
+        let acceptors = self.acceptors(txn, &participants);
+        self.send_all(&acceptors, &Message::StartBallot { txn, ballot, participants }, cx);
     }
 
     /// Phase 1b: promises to accept nothing below this ballot, and returns the accepted votes.
@@ -211,7 +208,7 @@ impl Shards {
                 return self.abort(txn, Response::Aborted { reason }, cx);
             }
         }
-        self.send_outcome(&self.acceptors(txn, &participants), txn, commit, cx);
+        self.send_all(&self.acceptors(txn, &participants), &Message::Decide { txn, commit }, cx);
     }
 
     /// Continues without the nodes that do not answer, and starts ballots for idle transactions.

@@ -150,8 +150,7 @@ impl Shards {
             Vote::Yes { results } => {
                 attempt.results.add(results);
                 if attempt.missing.is_empty() {
-                    let (participants, session) = (attempt.participants.clone(), attempt.session);
-                    self.complete(txn, session, &participants, cx);
+                    self.complete(txn, cx);
                 }
             }
             Vote::No { reason, again: true } => self.abort(txn, Response::Refused { reason }, cx),
@@ -160,19 +159,15 @@ impl Shards {
     }
 
     /// Handles the last of all yes votes.
-    fn complete(
-        &mut self,
-        txn: TxnId,
-        session: Option<Session>,
-        participants: &BTreeSet<NodeId>,
-        cx: &mut Context<'_, Shards>,
-    ) {
+    fn complete(&mut self, txn: TxnId, cx: &mut Context<'_, Shards>) {
+        let Some(attempt) = self.coordinator.attempts.get(&txn) else { return };
+        let (participants, session) = (attempt.participants.clone(), attempt.session);
         match self.protocol {
-            Protocol::TwoPhase => self.commit(txn, participants, cx),
+            Protocol::TwoPhase => self.commit(txn, &participants, cx),
             Protocol::ThreePhase => {
                 self.open_ballot(txn, participants.clone(), session, cx);
                 let votes: Votes = participants.iter().map(|who| (*who, true)).collect();
-                self.propose(txn, Ballot::default(), participants, &votes, cx);
+                self.propose(txn, Ballot::default(), &participants, &votes, cx);
             }
             Protocol::Paxos => self.advance_ballot(txn, false, cx),
         }
@@ -205,7 +200,7 @@ impl Shards {
             reply(cx);
             cx.persist(committed);
         }
-        self.send_outcome(&participants, txn, true, cx);
+        self.send_all(&participants, &Message::Decide { txn, commit: true }, cx);
     }
 
     /// Builds the response for the client of a committed transaction.
@@ -235,20 +230,8 @@ impl Shards {
         } else {
             cx.before_sync(|cx| cx.reply(attempt.request, response));
         }
-        self.send_outcome(&self.acceptors(txn, &attempt.participants), txn, false, cx);
-    }
-
-    /// Sends the outcome of a transaction to these nodes.
-    pub(super) fn send_outcome(
-        &mut self,
-        participants: &BTreeSet<NodeId>,
-        txn: TxnId,
-        commit: bool,
-        cx: &mut Context<'_, Shards>,
-    ) {
-        for to in participants {
-            self.send(*to, Message::Decide { txn, commit }, cx);
-        }
+        let acceptors = self.acceptors(txn, &attempt.participants);
+        self.send_all(&acceptors, &Message::Decide { txn, commit: false }, cx);
     }
 
     pub(super) fn on_done(&mut self, from: NodeId, txn: TxnId, cx: &mut Context<'_, Shards>) {
@@ -281,7 +264,7 @@ impl Shards {
             self.abort(txn, Response::Aborted { reason }, cx);
         }
         for (txn, participants) in self.coordinator.committed.clone() {
-            self.send_outcome(&participants, txn, true, cx);
+            self.send_all(&participants, &Message::Decide { txn, commit: true }, cx);
         }
     }
 }

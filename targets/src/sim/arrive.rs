@@ -129,13 +129,12 @@ impl Simulation {
         self.hosts[node].open.insert(token);
         if self.hosts[node].server.is_some() {
             self.enqueue(node, Event::Request { node, token, request });
-            return Ok(());
-        }
-        if self.hosts[node].is_paused() {
+        } else if self.hosts[node].is_paused() {
             self.queue_input(node, Event::Request { node, token, request });
-            return Ok(());
+        } else {
+            self.serve(node, token, request)?;
         }
-        self.serve(node, token, request)
+        Ok(())
     }
 
     pub(super) fn serve(

@@ -41,10 +41,7 @@ impl<E> Queue<E> {
 
     /// Removes and returns the first event, unless it comes after `until`.
     pub(crate) fn pop(&mut self, until: Nanos) -> Option<(Nanos, E)> {
-        let next = self.heap.peek_mut()?;
-        if next.0.0 > until {
-            return None;
-        }
+        let next = self.heap.peek_mut().filter(|next| next.0.0 <= until)?;
         let Reverse((time, _, slot)) = std::collections::binary_heap::PeekMut::pop(next);
         self.free.push(slot);
         self.events[slot as usize].take().map(|event| (time, event))

@@ -72,10 +72,8 @@ impl<T: Ord + Clone> Timers<T> {
         count: Nanos,
         when: impl Fn(Nanos) -> Nanos,
     ) -> TimerCheck {
-        let Some(entry) = self.entries.get_mut(timer) else { return TimerCheck::Stale };
-        if entry.ticket != ticket {
-            return TimerCheck::Stale;
-        }
+        let entry = self.entries.get_mut(timer).filter(|entry| entry.ticket == ticket);
+        let Some(entry) = entry else { return TimerCheck::Stale };
         match entry.deadline {
             Some(deadline) if deadline > count => {
                 entry.planned = when(deadline);

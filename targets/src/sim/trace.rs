@@ -8,7 +8,7 @@
 use super::time::Nanos;
 use crate::node::{NodeId, Status};
 use std::collections::VecDeque;
-use std::fmt::{self, Debug, Write as _};
+use std::fmt::{self, Debug};
 
 /// The number of entries that a simulation keeps.
 pub const TRACE_MAX: usize = 1 << 16;
@@ -91,14 +91,10 @@ pub struct Entry {
 
 impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut nodes = String::new();
-        if let Some(node) = self.node {
-            write!(nodes, "{node}")?;
-        }
-        if let Some(peer) = self.peer {
-            let arrow = if self.kind == EventKind::Deliver { '<' } else { '>' };
-            write!(nodes, "{arrow}{peer}")?;
-        }
+        let arrow = if self.kind == EventKind::Deliver { '<' } else { '>' };
+        let node = self.node.map(|node| node.to_string());
+        let peer = self.peer.map(|peer| format!("{arrow}{peer}"));
+        let nodes: String = node.into_iter().chain(peer).collect();
         let kind = format!("{:?}", self.kind).to_lowercase();
         write!(f, "{} {kind:<7} {nodes:<7} #{}", self.time, self.number)?;
         self.text.iter().try_for_each(|text| write!(f, " {text}"))

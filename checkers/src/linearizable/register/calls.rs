@@ -169,13 +169,10 @@ pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
         && !matches!(op.f().as_str(), "delete" | "del")
         || op.verb() == "cas" && arguments().any(|it| matches!(it, Value::Bool(_)));
     let may_write_row = op.verb() == "write" && op.input().as_list().is_some();
-    let is_status = |it: &Value| match if may_write_row {
-        std::slice::from_ref(it)
-    } else {
-        it.items_or_self()
-    } {
-        [only] => it.is_null() || only.is_ok() || *only == Value::Bool(true) && !may_write_true,
-        _ => false,
+    let is_status = |it: &Value| {
+        let items = if may_write_row { std::slice::from_ref(it) } else { it.items_or_self() };
+        let [only] = items else { return false };
+        it.is_null() || only.is_ok() || *only == Value::Bool(true) && !may_write_true
     };
     // The error of a write counts as a timeout. Other results may be definite refusals.
     let has_error = op.verb() == "write" && op.output().is_some_and(|it| it.get("error").is_some());

@@ -189,16 +189,14 @@ fn external(
             let why = format!("{argument}: the workload {wanted} needs at least isolation={level}");
             return Err(usage_error(why));
         }
-        let known: Vec<&str> = promises.keys().map(String::as_str).collect();
         return Err(usage_error(format!(
             "{argument} does not list the workload {wanted}, only {}. If its client supports the operations, add this to the file: promises = {{ {wanted} = \"{}\" }}",
-            known.join(", "),
+            text::join(promises.keys(), ", "),
             checking::default_guarantee(entry)
         )));
     };
     if args.workload.is_none() && file.promises.len() > 1 && !args.output.quiet {
-        let others = promises.keys().map(String::as_str).filter(|other| *other != wanted);
-        let others = others.collect::<Vec<_>>().join(", ");
+        let others = text::join(promises.keys().filter(|other| *other != wanted), ", ");
         errln!("running the workload {wanted}; choose another with --workload: {others}");
     }
     file.check_nodes(nodes).map_err(|why| usage_error(format!("{argument}: {why}")))?;

@@ -126,9 +126,8 @@ impl Tally {
         let counts: Vec<String> = counts.collect();
         let failures =
             self.failures.iter().map(|(name, count)| format!("{name}: {count} of {runs}"));
-        let failures: Vec<String> = failures.collect();
-        let failures =
-            if failures.is_empty() { String::new() } else { format!(" ({})", failures.join(", ")) };
+        let failures = text::join(failures, ", ");
+        let failures = if failures.is_empty() { failures } else { format!(" ({failures})") };
         let seconds = self.begun.elapsed().as_secs_f64();
         let runs = text::count_plain(runs, "run");
         format!("{runs}: {}, in {seconds:.0} s{failures}", text::list(&counts))

@@ -100,6 +100,17 @@ pub(crate) fn any_took_effect(history: &History) -> bool {
     !open.is_empty()
 }
 
+/// Returns each action of the nemesis: its announcement, its last event, and its outcome.
+pub(crate) fn actions(
+    history: &History,
+) -> impl Iterator<Item = (Option<EventView<'_>>, EventView<'_>, &str)> {
+    let previous = std::iter::once(None).chain(history.nemesis().map(Some));
+    previous.zip(history.nemesis()).filter_map(|(previous, event)| {
+        let announced = previous.filter(|it| it.f() == event.f() && outcome(*it).is_none());
+        Some((announced, event, outcome(event)?))
+    })
+}
+
 /// Returns all faults that were, or may have been, active, ordered by their beginning.
 pub(crate) fn windows(history: &History) -> Vec<Window> {
     if !history.is_run() && history.nemesis().all(|event| outcome(event).is_none()) {
@@ -109,13 +120,8 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
     let mut windows: Vec<Window> = Vec::new();
     // The positions of the windows that have not ended.
     let mut open: Vec<usize> = Vec::new();
-    let mut announced: Option<EventView<'_>> = None;
-    for event in history.nemesis() {
-        let Some(outcome) = outcome(event) else {
-            announced = Some(event);
-            continue;
-        };
-        let first = announced.take().filter(|first| first.f() == event.f()).unwrap_or(event);
+    for (announced, event, outcome) in actions(history) {
+        let first = announced.unwrap_or(event);
         match fault_event(event.f()) {
             FaultEvent::Begins(kind) if outcome != "skipped" => {
                 let nodes = if event.value().is_null() { first.value() } else { event.value() };
@@ -259,7 +265,7 @@ fn groups(grudge: impl Iterator<Item = (String, Vec<String>)>) -> String {
     }
     let cuts =
         deaf.iter().map(|(group, to)| format!("{} cannot hear {}", group.join(" "), to.join(" ")));
-    cuts.collect::<Vec<_>>().join("; ")
+    text::join(cuts, "; ")
 }
 
 /// Returns the faults that were active at any time between `begin` and `end`.

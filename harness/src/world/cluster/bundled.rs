@@ -114,10 +114,9 @@ impl Bundled {
     /// Returns the arguments after `quorate node TARGET`, except those for its disk.
     fn arguments(&self, node: NodeId, incarnation: u32) -> Vec<String> {
         let setup = &self.setup;
-        let members: Vec<String> = setup.members.iter().map(NodeId::to_string).collect();
         let seed = setup.seed.fork(&format!("node/{node}/{incarnation}"));
         let mut all = vec!["--id".into(), node.to_string(), format!("--seed={}", seed.0)];
-        all.push(format!("--members={}", members.join(",")));
+        all.push(format!("--members={}", crate::text::join(&setup.members, ",")));
         all.push(format!("--parent={}", std::process::id()));
         all.extend(self.network.peer_addresses(node).map(|(to, at)| format!("--peer={to}={at}")));
         all.extend(setup.bugs.iter().map(|bug| format!("--bug={}", bug.name())));

@@ -123,9 +123,8 @@ pub(crate) fn open<R>(
     let path = dir.join(JournalFile::NAME);
     let io_error = |source| JournalError::Io { file: path.clone(), source };
     let bytes = match fs::read(&path) {
-        Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-        Err(error) => return Err(io_error(error)),
+        read => read.map_err(io_error)?,
     };
     let owner = format::Owner { target: target.to_owned(), node: id.0 };
     let scan = format::scan(&bytes, &owner).map_err(|damage| damaged(&path, damage))?;
