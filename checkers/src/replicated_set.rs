@@ -128,9 +128,9 @@ pub fn check(history: &History) -> CheckerReport {
     findings.need_real_time(history);
     findings.need_keys(&history.ops().filter(changes_or_shows), &["add", "broadcast"]);
     let numbers = || history.ops().filter_map(|op| Some((op, op.output()?.as_int()?)));
-    // A remove of 0 that returns 0 may have returned its element or a count.
+    // A remove that returns 0 or 1 may have returned its element or a count.
     let echo = numbers().all(|(op, it)| op.input().as_int() == Some(it))
-        && numbers().any(|(op, it)| op.verb() != "remove" || it != 0);
+        && numbers().any(|(op, it)| op.verb() != "remove" || !matches!(it, 0 | 1));
     let mut tally = Tally::default();
     for group in history.by_key().groups() {
         let mut set = Set::new(history, &group, begin, echo, &mut findings);

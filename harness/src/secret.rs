@@ -312,6 +312,8 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let begin = text.len() - value.len();
         at = begin + length.unwrap_or(value.len());
         found.push(begin..at);
+        // The quote may have closed a text of the shell, so that a flag follows.
+        at = if is_sql && value.starts_with(';') { begin } else { at };
     }
     found.retain(|range| {
         let password = &text[range.clone()];

@@ -135,13 +135,19 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
     let status = status(returned);
     // PostgreSQL has the count in a tag, and its `RETURNING` gives no row.
     let is_zero = ["0", "[]", "update 0", "delete 0", "insert 0 0"].contains(&status.as_str());
-    // MongoDB counts the documents that an update has matched.
-    let is_unmatched = ["matchedCount", "matched_count"]
-        .map(|it| returned.get(it))
-        .contains(&Some(&Value::Int(0)));
-    matches!(status.as_str(), "false" | "f")
-        || returned.get("success") == Some(&Value::Bool(false))
-        || counts && (is_zero || is_unmatched)
+    // The drivers of MongoDB and MySQL have it in a field.
+    let has = |names: &str, n: i64| names.split(' ').any(|it| returned.get(it) == Some(&n.into()));
+    let is_zero = is_zero
+        || has("matchedCount matched_count deletedCount deleted_count affectedRows", 0)
+            && !has("upsertedCount upserted_count", 1)
+        || sent.f.as_str() == "remove" && has("modifiedCount modified_count", 0);
+    matches!(status.as_str(), "false" | "f") || is_unsuccessful(returned) || counts && is_zero
+}
+
+/// Checks whether a result, or a row of it, has `"success":false`.
+fn is_unsuccessful(returned: &Value) -> bool {
+    let rows = returned.as_list().unwrap_or(std::slice::from_ref(returned));
+    rows.iter().any(|row| row.get("success") == Some(&false.into()))
 }
 
 /// Returns the text of a result, or of the only column of a row, in lower case.
@@ -197,7 +203,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 64] = [
+    const ANSWERS: [Row; 66] = [
         ("lock", "acquire", "3", "[]", Err("must be `fail`")),
         ("g2", "insert", "3", "[]", Err("must be `fail`")),
         ("set", "remove", "3", "[]", Err("must be `fail`")),
@@ -222,6 +228,8 @@ mod tests {
         ("register", "cas", "[1,2]", r#""UPDATE 0""#, Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"{"matchedCount":0,"n":0}"#, Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"{"success":false,"v":3}"#, Err("must be `fail`")),
+        ("lock", "acquire", "1", r#"{"matchedCount":0,"upsertedCount":1}"#, Ok("1")),
+        ("set", "remove", "1", r#"{"matchedCount":1,"modifiedCount":0}"#, Err("must be `fail`")),
         ("g2", "insert", "1", r#""INSERT 0 1""#, Ok("1")),
         ("set", "remove", "1", r#""Changed: 1  Warnings: 0""#, Ok("1")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),

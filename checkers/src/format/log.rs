@@ -30,6 +30,7 @@ const MARK: &str = "jepsen.util";
 const FIELDS: &str = "quorate.fields - ";
 const TIMED_OUT: &str = "timed-out";
 const REFUSED: &str = "precondition-failed";
+const TYPES: &str = "expected the type invoke, ok, fail or info, in lower case";
 
 /// The name and the argument of the open operation of each client.
 type Open = BTreeMap<Process, (Name, Value)>;
@@ -69,10 +70,7 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
                 _ if begins_test && !drafts.is_empty() => {
                     return Err((at, super::syntax("a second test begins here; split the log")));
                 }
-                _ if is_misspelled(line, &open) => {
-                    let problem = "expected the type invoke, ok, fail or info, in lower case";
-                    return Err((at, super::syntax(problem)));
-                }
+                _ if is_misspelled(line, &open) => return Err((at, super::syntax(TYPES))),
                 _ if is_log => notes.count("came from other parts of the log, which are ignored"),
                 _ if is_other => {}
                 // An error printed as plain text can have several lines.
@@ -110,15 +108,16 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
     Ok(parsed)
 }
 
-/// Checks whether a line that is no event would be one with its type in lower case, or with any
-/// other type if it names the `open` operation of its process.
+/// Checks whether a line that is no event would be one with another type: that in lower case,
+/// `invoke` for a similar word, or any if the line names the `open` operation of its process.
 fn is_misspelled(line: &str, open: &Open) -> bool {
-    let name = line.split_whitespace().nth(2).unwrap_or_default().trim_start_matches(':');
+    let words: Vec<_> = line.split_whitespace().map(|it| it.trim_start_matches(':')).collect();
+    let [client, kind, name, _, ..] = words[..] else { return false };
+    let Ok(client) = client.parse().map(Process::Client) else { return false };
     let f = verb(name, || &Value::Null);
     let is_known = ADDS.contains(&f) || ASKS.contains(&f) || ["cas", "txn", "write"].contains(&f);
-    let client = line.split([' ', '\t']).next().and_then(|it| it.parse().ok());
-    client.and_then(|it| open.get(&Process::Client(it))).is_some_and(|it| it.0.as_str() == name)
-        || is_known && event_begin(&line.to_ascii_lowercase()) == Some(0)
+    open.get(&client).is_some_and(|it| it.0.as_str() == name)
+        || is_known && (kind.starts_with("invo") || fields::kind_of(&kind.to_lowercase()).is_ok())
 }
 
 const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];

@@ -58,9 +58,7 @@ impl History {
         let updates = || self.ops().filter(|op| adds(op) || sets(op));
         let has_status = |op: &OpView<'_>| {
             let is_status = |it: &Value| {
-                matches!(it.items_or_self(), [it] if it.is_success())
-                    || adds(op) && it.is_number()
-                    || it.as_list().is_some() && it.cell() == op.input()
+                matches!(it.items_or_self(), [it] if it.is_success()) || adds(op) && it.is_number()
             };
             op.output().is_some_and(|it| it != op.input() && is_status(it))
                 || adds(op) && success(op) == Some(true)
@@ -142,18 +140,13 @@ impl History {
     /// Returns the changes that returned no row, if others return their argument in one.
     /// `RETURNING` does so for a change that had no effect.
     fn missing_rows(&self) -> impl Iterator<Item = (OpView<'_>, &Value)> {
-        let writes = |op: &OpView<'_>| op.verb() == "write" && !op.input().is_null();
-        let changes = self
-            .ops()
-            .filter(|op| ADDS.contains(&op.verb()) || op.verb() == "remove" || writes(op));
-        let rows = changes.filter_map(|op| Some((op, op.output()?)));
-        let rows = rows.filter(|(op, it)| it.as_list().is_some() && *it != op.input());
-        let (own, others): (Vec<_>, Vec<_>) =
-            rows.partition(|(op, it)| it.cell() == op.input().cell());
-        let names: BTreeSet<_> = own.iter().map(|(op, _)| op.f()).collect();
-        others
-            .into_iter()
-            .filter(move |(op, it)| it.is_empty_collection() && names.contains(op.f()))
+        let is_change = |verb| ADDS.contains(&verb) || matches!(verb, "remove" | "write");
+        let changes = self.ops().filter(|op| is_change(op.verb()) && !op.input().is_null());
+        let rows = changes.filter_map(|op| Some((op, op.output().filter(|it| *it != op.input())?)));
+        let (missing, rows): (Vec<_>, Vec<_>) = rows.partition(|(_, it)| it.cell().is_null());
+        let own = rows.iter().filter(|(op, it)| it.cell() == op.input().cell());
+        let names: BTreeSet<_> = own.map(|(op, _)| op.f()).collect();
+        missing.into_iter().filter(move |(op, _)| names.contains(op.f()))
     }
 
     /// Returns the history in which adds and removes return the only items of their rows, unless

@@ -123,7 +123,9 @@ fn add_read(context: &KeyContext<'_, '_>, found: &mut Anomaly) -> Option<()> {
     let named = context.history.ops_at(&found.ops);
     let element = named.last().filter(|op| op.verb() == "append")?.input();
     let mut reads = context.group.ops().filter(|op| op.verb() == "read");
-    let read = reads.find(|op| op.output().and_then(items).is_some_and(|l| l.contains(element)))?;
+    let read = reads.find(|op| {
+        op.output().and_then(Value::as_list_or_null).is_some_and(|l| l.contains(element))
+    })?;
     let text = format!(" The {} shows to which list {element} was appended.", describe(&read));
     found.explanation.push_str(&text);
     found.ops = events(named.into_iter().chain([read]));
@@ -147,7 +149,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
         }
     }
     for read in context.group.ops() {
-        let seen = read.output().and_then(items).filter(|_| read.verb() == "read");
+        let seen = read.output().and_then(Value::as_list_or_null).filter(|_| read.verb() == "read");
         let Some(seen) = seen else { continue };
         let wrong = |kind: &str, ops: &[OpView<'_>], text: &str| {
             Some(context.anomaly(kind, ops, &format!("{} {text}.", describe(&read))))
@@ -210,7 +212,7 @@ fn wrong_order<'a>(
 fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendList<Value>>>, Unknown> {
         let output = op.output().map(|_| ListOutput::Done);
-        let list = |value| items(value).map(<[Value]>::to_vec);
+        let list = |value: &Value| value.as_list_or_null().map(<[Value]>::to_vec);
         Ok(match (op.verb(), outcome(op)) {
             (_, EventType::Fail) | ("read", EventType::Info | EventType::Invoke) => None,
             ("append", _) => Some((ListInput::Append(op.input().clone()), output)),
@@ -232,7 +234,7 @@ fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
         return by_lists(context);
     }
     let reads = context.group.ops().filter(|op| op.verb() == "read");
-    let reads: BTreeSet<_> = reads.filter_map(|op| items(op.output()?)).collect();
+    let reads: BTreeSet<_> = reads.filter_map(|op| op.output()?.as_list_or_null()).collect();
     let model = prefixes::ReadPrefixes(Vec::from_iter(reads));
     let state = |list: &_| model.elements(list).map_or("a list that nobody read".into(), shown);
     let report = check_as(context, &model, read, state)?;
@@ -247,7 +249,7 @@ fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
 /// Reports an element that is twice in the result of a read, together with its only append.
 fn duplicate(context: &KeyContext<'_, '_>, read: u32) -> Option<Anomaly> {
     let read = context.op(read as usize);
-    let list = read.output().and_then(items).filter(|_| read.verb() == "read")?;
+    let list = read.output().and_then(Value::as_list_or_null).filter(|_| read.verb() == "read")?;
     let mut seen = BTreeSet::new();
     let element = list.iter().find(|element| !seen.insert(*element))?;
     let append = context.group.ops().find(|op| {
@@ -301,7 +303,7 @@ impl<'a> Lists<'a> {
                 _ => return Err(unsupported(&op, "a list")),
             };
             let Some(list) = list else { continue };
-            let elements = items(list).ok_or_else(|| match op.verb() {
+            let elements = list.as_list_or_null().ok_or_else(|| match op.verb() {
                 "read" => malformed_output(&op, "a list"),
                 _ => malformed_input(&op, "a list"),
             })?;
@@ -347,7 +349,7 @@ impl<'a> Lists<'a> {
 
     /// Returns the number of the last element of a list. Explanations then show the list for it.
     fn last(&mut self, list: &'a Value) -> ValueId {
-        let last = items(list).and_then(<[Value]>::last);
+        let last = list.as_list_or_null().and_then(<[Value]>::last);
         let id = last.map_or(INITIAL, |element| self.id(element));
         self.numbers.values[id as usize] = list;
         id
@@ -360,13 +362,8 @@ fn is_unique(context: &KeyContext<'_, '_>) -> bool {
     let happened = context.group.ops().filter(|op| outcome(op) != EventType::Fail);
     let mut elements = happened.flat_map(|op| match op.verb() {
         "append" => std::slice::from_ref(op.input()),
-        "write" => items(op.input()).unwrap_or_default(),
+        "write" => op.input().as_list_or_null().unwrap_or_default(),
         _ => &[],
     });
     elements.all(|element| added.insert(element))
-}
-
-/// Returns the elements of a list; `null` is the empty list.
-fn items(list: &Value) -> Option<&[Value]> {
-    if list.is_null() { Some(&[]) } else { list.as_list() }
 }

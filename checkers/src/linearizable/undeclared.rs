@@ -64,7 +64,8 @@ pub fn undeclared(
     let counts_or_tries = |op: OpView<'_>| has_count(&op) || success(&op).is_some();
     let may_count = kinds.contains(&ModelKind::Mutex)
         && history.ops().all(|op| {
-            fits_semaphore(op) && token(&op).is_none_or(|n| n == op.input() || *n == Value::Int(0))
+            fits_semaphore(op)
+                && token(&op).is_none_or(|n| n == op.input() || matches!(n, Value::Int(0 | 1)))
         })
         && history.ops().any(counts_or_tries);
     let is_checked = kinds.contains(&ModelKind::Semaphore);

@@ -110,7 +110,8 @@ pub enum IfOrderUnknown {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "some transactions append to lists or read lists, and others use registers or rows: no rule \
-     covers both. If the values of registers are lists, record them as maps or texts"
+     covers both. If the values of registers are lists, record them as maps or texts, or use \
+     --workload closed-predicate for rows"
 )]
 pub struct MixedWorkloads;
 

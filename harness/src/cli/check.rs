@@ -263,7 +263,8 @@ fn staleness(verdict: &Verdict) -> &str {
 fn options_of(args: &Args, small: &History, claims: &Claims, verdict: &Verdict) -> Vec<String> {
     let given = &args.model_options;
     let has = |checker| claims.guarantees.contains(&checker);
-    let own = [&checker::BANK, &checker::CAUSAL_REVERSE].into_iter().find(|it| has(*it));
+    let own = [&checker::BANK, &checker::CAUSAL_REVERSE, &checker::G2, &checker::MONOTONIC];
+    let own = own.into_iter().find(|it| has(*it));
     let workload = args.workload.as_deref().or(own.map(|it| it.name));
     // A few operations may look like those of another type of object, or of the workload `set`.
     let looks_other = |it: &&str| *it == "set" || linearizable::guess(small) != claims.objects;

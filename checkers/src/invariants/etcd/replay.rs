@@ -82,7 +82,7 @@ pub(super) fn check<'a>(
 ) {
     let Some(store) = Store::new(requests) else {
         return findings
-            .give_up("a lease may have been granted twice, or without an answer".into());
+            .give_up("a lease may have been granted twice, without an answer, or as 0".into());
     };
     let facts = Facts::new(requests, watches);
     let mut replay = Replay { facts: &facts, store, steps: 0, furthest: None };
@@ -432,6 +432,7 @@ fn wrong_previous<'a>(
     let what = if change.is_new != before.is_none() {
         format!("as {}", if change.is_new { "new, but it existed" } else { "old, but it was new" })
     } else if change.previous.is_null()
+        || matches!(change.previous.as_list(), Some([] | [_, Value::Int(0), Value::Int(0)]))
         || change.previous.as_list() == before.as_ref().map(|it| &it[..])
     {
         return None;

@@ -38,13 +38,14 @@ pub(super) struct Store<'a> {
 
 impl<'a> Store<'a> {
     /// Returns an empty store that knows the leases of these requests, or `None` if an id was
-    /// granted twice, or if a put uses one that may have been granted without an answer.
+    /// granted twice, or if a put uses one that may have been granted without an answer, or as 0.
     pub(super) fn new(requests: &[Request<'_>]) -> Option<Store<'a>> {
         let lease = |it: &Step<'_>| if let Step::Put { lease, .. } = it { *lease } else { None };
         let used: BTreeSet<_> =
             requests.iter().flat_map(Request::steps).filter_map(lease).collect();
-        let mut lives = BTreeMap::new();
+        let (mut lives, mut has_unnamed) = (BTreeMap::new(), false);
         for request in requests {
+            has_unnamed |= matches!(request.action, Action::Grant(0));
             if let Action::Grant(lease) = request.action
                 && lease != 0
                 && (request.answer.is_some() || used.contains(&lease))
@@ -52,6 +53,9 @@ impl<'a> Store<'a> {
             {
                 return None;
             }
+        }
+        if has_unnamed && used.iter().any(|it| !lives.contains_key(it)) {
+            return None;
         }
         for request in requests {
             if let (Action::Revoke(lease), Some(answer)) = (&request.action, request.answer)

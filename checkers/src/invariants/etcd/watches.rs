@@ -134,9 +134,11 @@ pub(super) fn may_hide_empty(watches: &[Watch<'_>], requests: &[Request<'_>]) ->
         let puts = request.steps().filter_map(Step::change).filter(|it| *it.1 == EMPTY);
         emptied.extend(puts.map(|(key, _)| (key, request.answer.map(|it| it.revision))));
     }
+    let writers = requests.iter().filter(|it| it.is_writer());
+    let written: BTreeSet<_> = writers.filter_map(|it| Some(it.answer?.revision)).collect();
     for change in watches.iter().flat_map(|it| &it.messages).flat_map(|it| &it.2) {
         let old = change.previous.as_list().and_then(|it| it.first().zip(it.get(1)?.as_int()));
-        let fits = |at| [None, Some(at)].iter().any(|at| emptied.contains(&(change.key, *at)));
+        let fits = |at| emptied.contains(&(change.key, written.get(&at).copied()));
         let both = old.into_iter().chain([(change.value, change.revision)]);
         values.extend(both.filter(|it| fits(it.1)).map(|it| it.0));
     }

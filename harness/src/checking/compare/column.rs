@@ -195,6 +195,19 @@ impl Column {
     }
 }
 
+/// Returns why a history that fits both registers and lists is undecided as one of them.
+fn as_list(
+    history: &History,
+    claims: &Claims,
+    options: &linearizable::Options<'_>,
+) -> Option<String> {
+    (claims.objects == [ModelKind::Register, ModelKind::AppendList]).then_some(())?;
+    let others = doubts::readings(history, claims);
+    let all = [history].into_iter().chain(others.iter().map(|it| &it.0));
+    let mut all = all.map(|it| linearizable::check_each(it, &claims.objects, options));
+    all.find(|both| both.valid == Valid::Unknown)?.why
+}
+
 /// Replaces results by "unknown" where [`checking::check`] does: a history without answers or a
 /// run without an end satisfies nothing, and a violation must remain in every reading.
 fn add_doubts(
@@ -244,14 +257,7 @@ fn add_doubts(
             first.values().find_map(change_of_other_keys(history))
         })
     };
-    let as_list = || {
-        (objects == [ModelKind::Register, ModelKind::AppendList]).then_some(())?;
-        let others = doubts::readings(history, &claims);
-        let all = [history].into_iter().chain(others.iter().map(|it| &it.0));
-        let mut all = all.map(|it| linearizable::check_each(it, &objects, options));
-        all.find(|both| both.valid == Valid::Unknown)?.why
-    };
-    if let Some(why) = doubt(None).or_else(as_list) {
+    if let Some(why) = doubt(None).or_else(|| as_list(history, &claims, options)) {
         // The linearizability of lists is decided without their result for `causal`.
         let is_certain = family(history).is_none() && doubt(Some(Model::Causal)).is_none();
         let mut doubted = models(cells, Valid::False);

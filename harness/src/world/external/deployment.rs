@@ -45,8 +45,8 @@ struct Inner {
     scratch: Scratch,
     file: TargetFile,
     options: BTreeMap<String, String>,
-    /// The files that `start` and `client` name, if they existed before the run.
-    scripts: Vec<PathBuf>,
+    /// The files that `start` and `client` name, if they existed before the run and after `setup`.
+    scripts: Mutex<Vec<PathBuf>>,
     places: Vec<Place>,
     /// The disks of nodes that can lose power.
     disks: BTreeMap<NodeId, Disk>,
@@ -100,19 +100,17 @@ impl Inner {
             file.folder = scratch.path().join("files");
             output::write_folder(&file.folder, file.embedded)?;
         }
-        let all = members.iter().map(|node| file.commands(node.0));
-        let filled = |template: Option<String>| Some(fill(&template?, &options));
-        let setups: Vec<_> = all.clone().filter_map(|it| filled(it.setup)).collect();
-        let commands: Vec<_> =
-            all.flat_map(|it| [it.start, it.client]).filter_map(filled).collect();
-        // A command may remove a stale lock, or the data of an earlier run.
+        let commands = members.iter().map(|node| file.commands(node.0));
+        let templates = commands.flat_map(|it| [it.start, it.client]).flatten();
+        let commands: Vec<_> = templates.map(|it| fill(&it, &options)).collect();
+        // A command may remove a stale lock.
         let removes = |part: &&str| words(part).any(|it| it.rsplit('/').next() == Some("rm"));
-        let parts = commands.iter().chain(&setups).flat_map(|it| it.split([';', '&', '|', '\n']));
+        let parts = commands.iter().flat_map(|it| it.split([';', '&', '|', '\n']));
         let stale: Vec<_> = parts.filter(removes).flat_map(words).collect();
         let names = commands.iter().flat_map(|it| words(it)).filter(|it| !stale.contains(it));
         let paths = names.map(|name| file.folder.join(name));
         Ok(Inner {
-            scripts: paths.filter(|path| path.is_file()).collect(),
+            scripts: Mutex::new(paths.filter(|path| path.is_file()).collect()),
             scratch,
             shell: Shell { unprivileged: file.starts_nodes() },
             file,
@@ -258,7 +256,7 @@ impl Deployment {
 
     /// Fails if commands can no longer run, or the agents are out of reach.
     pub fn check_reach(&self) -> Result<()> {
-        if let Some(gone) = self.0.scripts.iter().find(|path| !path.exists()) {
+        if let Some(gone) = locked(&self.0.scripts).iter().find(|path| !path.exists()) {
             anyhow::bail!("{} was removed during the run", gone.display());
         }
         self.fleet().map_or(Ok(()), |fleet| fleet.check_reach(|node| self.is_down(node)))
@@ -285,6 +283,8 @@ impl Deployment {
 
     /// From now on, restarted nodes are ready when this probe says so.
     pub fn set_probe(&self, probe: Probe) {
+        // By now, `setup` has removed the data of an earlier run.
+        locked(&self.0.scripts).retain(|path| path.exists());
         // A second probe would do the same.
         let _ = self.0.probe.set(probe);
     }
