@@ -409,8 +409,11 @@ pub fn check(history: &History) -> CheckerReport {
         (Valid::Unknown, format!("goodput was {goodput}, {cause}: {load}"))
     } else if is_low(&Load::of(history, before.time.end - PERIOD..before.time.end)) {
         (Valid::Unknown, format!("goodput was {goodput}, but it had fallen before the fault began"))
-    } else if history.has_gaps() {
-        (Valid::Unknown, format!("goodput was {goodput}, but gaps may hide faults or answers"))
+    } else if history.is_excerpt() {
+        (
+            Valid::Unknown,
+            format!("goodput was {goodput}, but an excerpt may lack faults or answers"),
+        )
     } else if !periods.iter().all(is_low) {
         (Valid::Unknown, format!("goodput was {goodput}, but it did not stay below half"))
     } else if periods.iter().any(may_be_up) {

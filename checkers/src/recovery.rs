@@ -79,9 +79,11 @@ pub fn check(history: &History) -> CheckerReport {
         let is_run = history.is_run();
         last_answers(history.ops().filter(|op| is_answer(op) || !is_run && may_be_answer(op)))
     });
+    let has_nodes = LazyCell::new(|| has_nodes(history));
     let late = |it: &Request<'_>| {
         let is_local = history.op_at(it.last).is_some_and(|op| is_local(&op));
-        let answer = answers.get(&(it.node, is_local)).copied().flatten();
+        let answer =
+            answers.get(&(if *has_nodes { it.node } else { "" }, is_local)).copied().flatten();
         it.sent.iter().filter(|sent| Some(**sent) > answer).count()
     };
     let mut sent: BTreeMap<&str, usize> = BTreeMap::new();
@@ -108,6 +110,13 @@ pub fn check(history: &History) -> CheckerReport {
         None => in_doubt.first().map(|request| doubt(history, request)),
     };
     CheckerReport { details, anomalies, ..CheckerReport::new(valid, why) }
+}
+
+/// Returns whether answers name their nodes. A client may learn the node only from its errors.
+fn has_nodes(history: &History) -> bool {
+    history.ops().any(|op| {
+        op.invoke.node().is_some() || op.output().is_some() && !final_phase::node(&op).is_empty()
+    })
 }
 
 /// Returns the end of the last answer of each node, and under `""` that of any. A client may do an
@@ -203,10 +212,7 @@ fn unanswered_requests<'a>(
     }
     // Only a run repeats an argument, so otherwise any later answer counts if there is no key.
     let latest = last_answers(finals().filter(is_answer));
-    // A client may learn the node only from its errors.
-    let has_nodes = history.ops().any(|op| {
-        op.invoke.node().is_some() || op.output().is_some() && !final_phase::node(&op).is_empty()
-    });
+    let has_nodes = has_nodes(history);
     // Many aborts may be due to a lock that is stuck.
     let few_abort = finals().filter(is_abort).count() <= finals().filter(is_answer).count();
     requests.retain(|(node, _), request| {

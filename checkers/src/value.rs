@@ -225,7 +225,7 @@ impl Value {
     }
 
     /// Returns the items of a list or a set, or else the value itself.
-    pub(crate) fn items_or_self(&self) -> &[Value] {
+    pub fn items_or_self(&self) -> &[Value] {
         self.as_items().unwrap_or(std::slice::from_ref(self))
     }
 

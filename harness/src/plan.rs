@@ -276,13 +276,17 @@ impl Plan {
             nemesis::at_least(self.nemesis_min, interval, length, |interval, length| {
                 nemesis::schedule(kinds, interval, length, &self.members(), self.seed)
             });
-        // Otherwise a fault would wait for a leader in vain, and delay those after it.
+        self.aim_without_leader();
+        let drawn = kinds.iter().filter(|kind| self.schedules(**kind));
+        self.nemesis = drawn.map(FaultKind::to_string).collect();
+    }
+
+    /// Aims at random nodes if the target has no leader, for which a fault would wait in vain.
+    pub(crate) fn aim_without_leader(&mut self) {
         if self.is_leaderless() {
             let members = self.members();
             nemesis::aim_at_random_nodes(&mut self.schedule, &members, self.seed);
         }
-        let drawn = kinds.iter().filter(|kind| self.schedules(**kind));
-        self.nemesis = drawn.map(FaultKind::to_string).collect();
     }
 
     /// Checks whether the target is the bundled database that has no leader.

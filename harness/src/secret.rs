@@ -250,6 +250,30 @@ fn query_ends(text: &str, begin: usize) -> Option<&'static str> {
     }
 }
 
+/// Returns a text after its opening quotes, and the length of the value that begins it. Without
+/// quotes, that lasts until a character `ends` it.
+fn unquote(value: &str, ends: impl Fn(char) -> bool) -> (&str, usize) {
+    // Within single quotes, a shell needs `'\''` for one.
+    let nested = [r"'\'", r"'\\'"].iter().find_map(|it| value.strip_prefix(it));
+    let value = nested.filter(|it| it.starts_with('\'')).unwrap_or(value);
+    // Quotes within a quoted command have backslashes.
+    let (value, last) = match value.strip_prefix('\\') {
+        Some(value) => (value, Some('\\')),
+        None => (value, value.chars().next()),
+    };
+    let last = last.filter(|_| value.starts_with(['"', '\'']));
+    // Three equal quotes begin a text in TOML.
+    let is_long = value.starts_with("\"\"\"") || value.starts_with("'''");
+    let value = &value[if is_long { 3 } else { usize::from(last.is_some()) }..];
+    let mut is_escaped = false;
+    let length = value.find(|c: char| {
+        let is_end = !is_escaped && last.map_or_else(|| ends(c), |last| c == last);
+        is_escaped = !is_escaped && c == '\\' && last == Some('"');
+        is_end
+    });
+    (value, length.unwrap_or(value.len()))
+}
+
 /// Finds the passwords in a text: `://USER:PASSWORD@`, `password=PASSWORD`,
 /// `"password": "PASSWORD"`, `--password PASSWORD` and the like.
 fn passwords(text: &str) -> Vec<Range<usize>> {
@@ -291,26 +315,9 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let query = query_ends(text, begin).filter(|_| !value.starts_with(MARK));
         let stops = query.unwrap_or(if is_option { "\"'`\\;&," } else { "\"'`\\;&" });
         let ends = |c: char| c.is_whitespace() || stops.contains(c);
-        // Within single quotes, a shell needs `'\''` for one.
-        let nested = [r"'\'", r"'\\'"].iter().find_map(|it| value.strip_prefix(it));
-        let value = nested.filter(|it| it.starts_with('\'')).unwrap_or(value);
-        // Quotes within a quoted command have backslashes.
-        let (value, last) = match value.strip_prefix('\\') {
-            Some(value) => (value, Some('\\')),
-            None => (value, value.chars().next()),
-        };
-        let last = last.filter(|_| value.starts_with(['"', '\'']));
-        // Three equal quotes begin a text in TOML.
-        let is_long = value.starts_with("\"\"\"") || value.starts_with("'''");
-        let value = &value[if is_long { 3 } else { usize::from(last.is_some()) }..];
-        let mut is_escaped = false;
-        let length = value.find(|c: char| {
-            let is_end = !is_escaped && last.map_or_else(|| ends(c), |last| c == last);
-            is_escaped = !is_escaped && c == '\\' && last == Some('"');
-            is_end
-        });
+        let (value, length) = unquote(value, ends);
         let begin = text.len() - value.len();
-        at = begin + length.unwrap_or(value.len());
+        at = begin + length;
         found.push(begin..at);
         // The quote may have closed a text of the shell, so that a flag follows.
         at = if is_sql && value.starts_with(';') { begin } else { at };

@@ -86,7 +86,11 @@ impl Form {
 pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Result<Value, String> {
     let is = |fits: &dyn Fn(&Value) -> bool| returned.as_ref().is_some_and(fits);
     let is_refused = || is(&|it| is_refusal(workload, sent, it));
+    let is_unsuccessful = |row: &Value| row.get("success") == Some(&false.into());
     match (workload, sent.f.as_str()) {
+        (_, f) if f != "request" && is(&|it| it.items_or_self().iter().any(is_unsuccessful)) => {
+            return Err(format!("a result; {FAIL}"));
+        }
         ("feed", "append") if is_refused() => return Err(format!("null or a position; {FAIL}")),
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
         ("once", "request") if is(&|it| it.has_error() || *it == false.into()) => {
@@ -139,15 +143,10 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
     let has = |names: &str, n: i64| names.split(' ').any(|it| returned.get(it) == Some(&n.into()));
     let is_zero = is_zero
         || has("matchedCount matched_count deletedCount deleted_count affectedRows", 0)
-            && !has("upsertedCount upserted_count", 1)
+            && !has("upsertedCount", 1)
+            && returned.get("upserted_id").is_none_or(Value::is_null)
         || sent.f.as_str() == "remove" && has("modifiedCount modified_count", 0);
-    matches!(status.as_str(), "false" | "f") || is_unsuccessful(returned) || counts && is_zero
-}
-
-/// Checks whether a result, or a row of it, has `"success":false`.
-fn is_unsuccessful(returned: &Value) -> bool {
-    let rows = returned.as_list().unwrap_or(std::slice::from_ref(returned));
-    rows.iter().any(|row| row.get("success") == Some(&false.into()))
+    matches!(status.as_str(), "false" | "f") || counts && is_zero
 }
 
 /// Returns the text of a result, or of the only column of a row, in lower case.

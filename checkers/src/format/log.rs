@@ -112,11 +112,13 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<
 /// `invoke` for a similar word, or any if the line names the `open` operation of its process.
 fn is_misspelled(line: &str, open: &Open) -> bool {
     let words: Vec<_> = line.split_whitespace().map(|it| it.trim_start_matches(':')).collect();
-    let [client, kind, name, _, ..] = words[..] else { return false };
+    let [client, kind, name, ..] = words[..] else { return false };
     let Ok(client) = client.parse().map(Process::Client) else { return false };
-    let f = verb(name, || &Value::Null);
+    let name = name.to_lowercase();
+    let f = verb(&name, || &Value::Null);
     let is_known = ADDS.contains(&f) || ASKS.contains(&f) || ["cas", "txn", "write"].contains(&f);
-    open.get(&client).is_some_and(|it| it.0.as_str() == name)
+    let is_whole = words.len() > 3 && !line.starts_with([' ', '\t']);
+    is_whole && open.get(&client).is_some_and(|it| it.0.eq_ignore_ascii_case(&name))
         || is_known && (kind.starts_with("invo") || fields::kind_of(&kind.to_lowercase()).is_ok())
 }
 

@@ -229,7 +229,13 @@ impl History {
             "read" => op.output().is_some_and(|seen| !seen.is_null() && seen.as_items().is_none()),
             verb => verb == "cas",
         });
-        self.first_values(has_lists)
+        self.first_values(has_lists || self.has_lists_in_rows())
+    }
+
+    /// Returns whether transactions store whole lists, and append to none.
+    fn has_lists_in_rows(&self) -> bool {
+        self.may_have_step(&["w", "insert"], |_, value| value.as_list().is_some())
+            && !self.may_have_step(&["append"], |_, _| true)
     }
 
     /// Returns these values. Reads of lists count only if a register `has_lists` as values.
@@ -268,17 +274,18 @@ impl History {
             Value::list([Value::str(name), key.clone(), value.clone()])
         };
         let event = |(((key, register), value), process): (&(Object<'_>, Value), _)| {
-            let (f, value) = match (*register, value.as_list()) {
-                (None, _) => ("write", value.clone()),
-                (Some(row), None) if value.is_null() && has_rows => {
-                    ("txn", [step("delete", row, value)].into())
-                }
-                (Some(register), None) => ("txn", [step("w", register, value)].into()),
-                (Some(list), Some(elements)) => {
-                    let steps = elements.iter().map(|element| step("append", list, element));
-                    ("txn", Value::List(steps.collect()))
-                }
-            };
+            let (f, value) =
+                match (*register, value.as_list().filter(|_| !self.has_lists_in_rows())) {
+                    (None, _) => ("write", value.clone()),
+                    (Some(row), None) if value.is_null() && has_rows => {
+                        ("txn", [step("delete", row, value)].into())
+                    }
+                    (Some(register), None) => ("txn", [step("w", register, value)].into()),
+                    (Some(list), Some(elements)) => {
+                        let steps = elements.iter().map(|element| step("append", list, element));
+                        ("txn", Value::List(steps.collect()))
+                    }
+                };
             Event { key: key.cloned(), ..Event::new(process, EventType::Invoke, f.into(), value) }
         };
         let writes = earlier.iter().zip(self.unused_processes()).map(event).collect();
@@ -476,7 +483,8 @@ fn collect<'a>(
                         own.insert((key, value));
                         add(Some(key), value, true);
                     }
-                    "r" | "read" if value.as_items().is_none() && own.contains(&(key, value)) => {}
+                    "r" | "read" if value.as_items().is_some() && !has_lists => return None,
+                    "r" | "read" if own.contains(&(key, value)) => {}
                     "rp" => {
                         let rows = value.as_map().unwrap_or_default().iter();
                         let rows = rows.map(|(name, value)| (row(name), value));
@@ -484,7 +492,7 @@ fn collect<'a>(
                             add(Some(key), value, false);
                         }
                     }
-                    "r" | "read" if value.as_items().is_none() => add(Some(key), value, false),
+                    "r" | "read" => add(Some(key), value, false),
                     _ => return None,
                 }
             }

@@ -217,6 +217,8 @@ impl History {
         let is_lease = creates && read().next().is_none();
         // An empty text in a refusal is no message if it is also read.
         let empty = read().find(|it| it.as_str() == Some(""));
+        // For a list with appends, `[]` and `null` are the same anyway.
+        let has_lists = self.names().contains("append");
         let defaults = self.ops().filter_map(|op| {
             let detail = || op.complete?.error()?.as_list()?.get(1).filter(|it| Some(*it) == empty);
             let found = match op.verb() {
@@ -225,7 +227,7 @@ impl History {
                 verb => op.output().filter(|_| verb == "read"),
             };
             found
-                .filter(|it| it.is_default())
+                .filter(|it| it.is_default() && !(has_lists && it.as_items().is_some()))
                 .filter(|it| may_follow(&op) || creates && !was_written(&op, it))
         });
         defaults.collect()

@@ -111,10 +111,14 @@ pub fn check(history: &History) -> CheckerReport {
     }
     let watches: Vec<_> = watches.into_values().collect();
     let order = order::check(&requests, &compactions, &mut findings);
+    let is_unclear = watches::may_hide_empty(&watches, &requests);
+    if is_unclear && findings.figures.found.is_empty() {
+        replay::check(&requests, &order, &[], &mut findings);
+    }
     // After a wrong revision or result, most of what follows is wrong too.
     if findings.figures.found.is_empty() {
         replay::check(&requests, &order, &watches, &mut findings);
-        if !findings.figures.found.is_empty() && watches::may_hide_empty(&watches, &requests) {
+        if is_unclear && !findings.figures.found.is_empty() {
             findings.give_up("`null` in a watch may be an empty value; record it as \"\"".into());
         }
     }

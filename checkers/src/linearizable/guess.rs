@@ -70,7 +70,7 @@ fn counters_and_sets(history: &History) -> Vec<ModelKind> {
     };
     let needs_set = |op: OpView<'_>| match op.verb() {
         "read" => op.output().is_some_and(|result| !result.is_null() && !result.has_error()),
-        _ => op.input().as_int().is_none(),
+        _ => op.input().as_int().is_none() && !op.input().is_null(),
     };
     if history.ops().any(needs_counter) {
         vec![ModelKind::Counter]
@@ -199,9 +199,16 @@ fn registers(history: &History) -> Vec<ModelKind> {
             let value = if reads(&op) { found } else { Some(op.input()) };
             value.is_none_or(|it| it.kind() == initial.kind() || it.is_null() && may_be_null)
         };
+        let shows = |op: OpView<'_>| {
+            if reads(&op) {
+                op.output() == Some(initial)
+            } else {
+                *kind == ModelKind::AppendList && op.input() == initial
+            }
+        };
         history.ops().all(alike)
             && (*kind != ModelKind::Counter || history.ops().all(|op| reads(&op)))
-            && history.ops().any(|op| reads(&op) && op.output() == Some(initial))
+            && history.ops().any(shows)
     };
     let others = others.into_iter().filter(fits).map(|(kind, _)| kind);
     [ModelKind::Register].into_iter().chain(others).collect()

@@ -483,9 +483,12 @@ fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value]
         let may_be_error = ["code", "status"].into_iter().any(is_code)
             || value.get("message").is_some_and(|it| it.as_str() > Some("") && !it.is_ok());
         // The list may have another name.
-        let has_list = others
-            .clone()
-            .any(|it| it.1.items_or_self().iter().any(|it| it.get("order").is_some()));
+        let has_list = others.clone().any(|it| {
+            it.1.items_or_self()
+                .iter()
+                .flat_map(Value::items_or_self)
+                .any(|it| it.get("order").is_some())
+        });
         let is_shown = value.get(name).or(value.get("accounts")).is_some();
         !has_list && (has_accounts || is_shown && !may_be_error) || others.next().is_none()
     };

@@ -32,13 +32,13 @@ impl Workload {
     pub fn guess(history: &History) -> Result<Workload, MixedWorkloads> {
         use Workload::{Append, ClosedPredicate, Register};
         let shows = |workloads: &[Workload]| parse::shows(history, workloads);
-        if shows(&[Append]) {
+        // Rows can also be read and written by key, and their values may be lists.
+        let has_rows = shows(&[ClosedPredicate]);
+        if shows(&[Append]) && (!has_rows || history.may_have_step(&["append"], |_, _| true)) {
             let is_mixed = shows(&[Register, ClosedPredicate]);
             return if is_mixed { Err(MixedWorkloads) } else { Ok(Append) };
         }
-        // Rows can also be read and written by key.
-        let has_rows = shows(&[ClosedPredicate]) || parse::has_initial_rows(history);
-        Ok(if has_rows { ClosedPredicate } else { Register })
+        Ok(if has_rows || parse::has_initial_rows(history) { ClosedPredicate } else { Register })
     }
 }
 

@@ -264,8 +264,9 @@ fn options_of(args: &Args, small: &History, claims: &Claims, verdict: &Verdict) 
     let given = &args.model_options;
     let has = |checker| claims.guarantees.contains(&checker);
     let own = [&checker::BANK, &checker::CAUSAL_REVERSE, &checker::G2, &checker::MONOTONIC];
-    let own = own.into_iter().find(|it| has(*it));
-    let workload = args.workload.as_deref().or(own.map(|it| it.name));
+    let others = [(&checker::METASTABLE, "storm"), (&checker::LOCK, "lock")];
+    let own = own.map(|it| (it, it.name)).into_iter().chain(others).find(|it| has(it.0));
+    let workload = args.workload.as_deref().or(own.map(|it| it.1));
     // A few operations may look like those of another type of object, or of the workload `set`.
     let looks_other = |it: &&str| *it == "set" || linearizable::guess(small) != claims.objects;
     let shown = if has(&checker::CAUSAL_REVERSE) && !claims.has_stale_reads {

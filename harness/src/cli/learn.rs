@@ -63,7 +63,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let exercise = exercise::find(name)?.map_err(usage_error_from)?;
     let folder = args.folder.join(&exercise.name);
     let done = progress.of(&exercise.name);
-    if done.runs == 0 {
+    if done.runs == 0 || !folder.join(done.runs.to_string()).is_dir() {
         run(&exercise, None, &folder, done)?;
     }
     if args.nemesis.is_some() || args.seed.is_some() {

@@ -65,6 +65,7 @@ impl Corpus {
             self.mutate(&mut plan, &fresh);
         }
         plan.schedule.sort_by_key(|scheduled| scheduled.at_ms);
+        plan.aim_without_leader();
         "quorate sim --plan FILE (no command line can express this schedule)"
             .clone_into(&mut plan.command);
         plan

@@ -283,8 +283,6 @@ impl Deployment {
 
     /// From now on, restarted nodes are ready when this probe says so.
     pub fn set_probe(&self, probe: Probe) {
-        // By now, `setup` has removed the data of an earlier run.
-        locked(&self.0.scripts).retain(|path| path.exists());
         // A second probe would do the same.
         let _ = self.0.probe.set(probe);
     }

@@ -71,7 +71,10 @@ impl Deployment {
     /// Runs `setup` for a node.
     pub async fn set_up(&self, node: NodeId) -> Result<(), ClusterError> {
         let Some(template) = self.commands(node).setup else { return Ok(()) };
-        self.run(node, "setup", &template).await?.into_result(node, "setup")
+        let ended = self.run(node, "setup", &template).await?;
+        // It may have removed the data of an earlier run.
+        locked(&self.0.scripts).retain(|path| path.exists());
+        ended.into_result(node, "setup")
     }
 
     /// Repeats `bootstrap` until it succeeds. Before, waits for nodes that Quorate has not started.
