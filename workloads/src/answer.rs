@@ -89,7 +89,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     let is_unsuccessful = |row: &Value| row.get("success") == Some(&false.into());
     match (workload, sent.f.as_str()) {
         (_, f) if f != "request" && is(&|it| it.items_or_self().iter().any(is_unsuccessful)) => {
-            return Err(format!("a result; {FAIL}"));
+            return Err(format!("a result without `\"success\":false`; {FAIL}"));
         }
         ("feed", "append") if is_refused() => return Err(format!("null or a position; {FAIL}")),
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
@@ -143,7 +143,7 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
     let has = |names: &str, n: i64| names.split(' ').any(|it| returned.get(it) == Some(&n.into()));
     let is_zero = is_zero
         || has("matchedCount matched_count deletedCount deleted_count affectedRows", 0)
-            && !has("upsertedCount", 1)
+            && !has("upsertedCount upserted_count", 1)
             && returned.get("upserted_id").is_none_or(Value::is_null)
         || sent.f.as_str() == "remove" && has("modifiedCount modified_count", 0);
     matches!(status.as_str(), "false" | "f") || counts && is_zero
@@ -228,7 +228,7 @@ mod tests {
         ("register", "cas", "[1,2]", r#"{"matchedCount":0,"n":0}"#, Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"{"success":false,"v":3}"#, Err("must be `fail`")),
         ("lock", "acquire", "1", r#"{"matchedCount":0,"upsertedCount":1}"#, Ok("1")),
-        ("set", "remove", "1", r#"{"matchedCount":1,"modifiedCount":0}"#, Err("must be `fail`")),
+        ("set", "remove", "1", r#"{"matchedCount":1,"modifiedCount":0}"#, Ok("false")),
         ("g2", "insert", "1", r#""INSERT 0 1""#, Ok("1")),
         ("set", "remove", "1", r#""Changed: 1  Warnings: 0""#, Ok("1")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),

@@ -117,7 +117,8 @@ fn is_misspelled(line: &str, open: &Open) -> bool {
     let name = name.to_lowercase();
     let f = verb(&name, || &Value::Null);
     let is_known = ADDS.contains(&f) || ASKS.contains(&f) || ["cas", "txn", "write"].contains(&f);
-    let is_whole = words.len() > 3 && !line.starts_with([' ', '\t']);
+    let is_keyword = line.split_whitespace().nth(1).is_some_and(|it| it.starts_with(':'));
+    let is_whole = words.len() > 3 && (is_keyword || !line.starts_with([' ', '\t']));
     is_whole && open.get(&client).is_some_and(|it| it.0.eq_ignore_ascii_case(&name))
         || is_known && (kind.starts_with("invo") || fields::kind_of(&kind.to_lowercase()).is_ok())
 }

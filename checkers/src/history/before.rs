@@ -233,7 +233,7 @@ impl History {
     }
 
     /// Returns whether transactions store whole lists, and append to none.
-    fn has_lists_in_rows(&self) -> bool {
+    pub(crate) fn has_lists_in_rows(&self) -> bool {
         self.may_have_step(&["w", "insert"], |_, value| value.as_list().is_some())
             && !self.may_have_step(&["append"], |_, _| true)
     }

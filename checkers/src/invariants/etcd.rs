@@ -111,14 +111,15 @@ pub fn check(history: &History) -> CheckerReport {
     }
     let watches: Vec<_> = watches.into_values().collect();
     let order = order::check(&requests, &compactions, &mut findings);
-    let is_unclear = watches::may_hide_empty(&watches, &requests);
-    if is_unclear && findings.figures.found.is_empty() {
-        replay::check(&requests, &order, &[], &mut findings);
-    }
     // After a wrong revision or result, most of what follows is wrong too.
     if findings.figures.found.is_empty() {
-        replay::check(&requests, &order, &watches, &mut findings);
-        if is_unclear && !findings.figures.found.is_empty() {
+        let mut trial = Findings::new("etcd-replay");
+        if watches::may_hide_empty(&watches, &requests) {
+            replay::check(&requests, &order, &watches, &mut trial);
+        }
+        let is_clear = trial.figures.found.is_empty();
+        replay::check(&requests, &order, if is_clear { &watches } else { &[] }, &mut findings);
+        if !is_clear && findings.figures.found.is_empty() {
             findings.give_up("`null` in a watch may be an empty value; record it as \"\"".into());
         }
     }
