@@ -60,12 +60,10 @@ use crate::value::Value;
 /// Returns whether the history is one of partitioned logs: whether the first step of any
 /// operation is a `send` or a `poll`.
 pub fn is_log(history: &History) -> bool {
-    let is_step = |op: OpView<'_>| {
-        let step = op.input().as_list().and_then(|steps| steps.first()?.as_list());
-        let f = step.and_then(|step| step.first()?.as_str());
-        matches!(f, Some("send" | "poll"))
-    };
-    history.may_have_step(&["send", "poll"], |_, _| true) && history.ops().any(is_step)
+    const STEPS: [&str; 2] = ["send", "poll"];
+    let first_steps = history.ops().filter_map(|op| op.input().as_list()?.first()?.as_list());
+    let mut names = first_steps.filter_map(|step| step.first()?.as_str());
+    history.may_have_step(&STEPS, |_, _| true) && names.any(|f| STEPS.contains(&f))
 }
 
 /// Returns whether an operation succeeded. Some clients report a refusal by the result `false` or

@@ -121,10 +121,7 @@ pub fn main() -> ExitCode {
         }
         ExitCode::from(if error.is::<UsageError>() { EXIT_USAGE } else { EXIT_FAILURE })
     });
-    match out::finish() {
-        Ok(()) => code,
-        Err(error) => cannot_print(&error),
-    }
+    out::finish().map_or_else(|error| cannot_print(&error), |()| code)
 }
 
 /// Prints the help, the version or a mistake in the arguments.

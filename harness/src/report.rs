@@ -136,11 +136,8 @@ pub fn render(sources: &Sources<'_>) -> String {
         @if let Some(sagas) = &sagas { (sagas.data(sources)) }
     };
     let sentence = crate::checking::headline::sentence(sources.verdict, sources.plan);
-    let title = match sources.plan {
-        Some(plan) => format!("{sentence} · {}", plan.workload),
-        None => sentence,
-    };
-    document::render(&title, version, STYLE, Some(timeline::SCRIPT), &body)
+    let title = sources.plan.map(|plan| format!("{sentence} · {}", plan.workload));
+    document::render(&title.unwrap_or(sentence), version, STYLE, Some(timeline::SCRIPT), &body)
 }
 
 /// Returns the report for a history without a plan. If it has no times, all axes count its events.

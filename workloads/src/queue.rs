@@ -86,15 +86,12 @@ impl Workload for Queue {
         for event in main {
             let Some(key) = event.key() else { continue };
             let [acknowledged, delivered] = queues.entry(key).or_default();
-            match event.f().as_str() {
-                "enqueue" if event.kind() == EventType::Ok => {
-                    acknowledged.insert(event.value().clone());
-                }
-                "dequeue" if !event.value().is_null() => {
-                    delivered.insert(event.value().clone());
-                }
-                _ => {}
-            }
+            let messages = match event.f().as_str() {
+                "enqueue" if event.kind() == EventType::Ok => acknowledged,
+                "dequeue" if !event.value().is_null() => delivered,
+                _ => continue,
+            };
+            messages.insert(event.value().clone());
         }
         let queue = |(key, [acknowledged, delivered]): (&Value, [BTreeSet<Value>; 2])| {
             let missing = Arc::new(Mutex::new(&acknowledged - &delivered));

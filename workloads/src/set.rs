@@ -77,8 +77,7 @@ impl Load {
             return self.add();
         }
         if drawn < add + read {
-            let key = key_name((self.added - 1) / self.adds_per_key);
-            return Invocation::new("read").key(&*key);
+            return Invocation::new("read").key(key_name((self.added - 1) / self.adds_per_key));
         }
         let place = self.rng.random_range(0..self.removable.len().max(1));
         match self.removable.remove(place) {

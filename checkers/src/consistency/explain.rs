@@ -123,10 +123,8 @@ impl Explainer<'_, '_> {
     fn sites(&self, session: Option<u32>) -> Vec<(Node, Node, Node)> {
         let registers = self.registers;
         let mut sites = Vec::new();
-        for reader in 1..registers.len() as Node {
-            if session.is_some_and(|session| registers.session(reader) != session) {
-                continue;
-            }
+        let readers = session.map_or(1..registers.len() as Node, |it| registers.session_nodes(it));
+        for reader in readers {
             for read in registers.reads(reader) {
                 let Some(old) = read.writer() else { continue };
                 let others = registers.writers(read.key).iter();
@@ -146,11 +144,9 @@ impl Explainer<'_, '_> {
     /// reader. If the old value is the initial one, the path begins at `new`.
     fn describe(&self, reader: Node, old: Node, new: Node, path: &[usize]) -> String {
         let (r, n) = (name(reader), name(new));
-        let mut steps = Vec::new();
         let mut explained = Vec::new();
-        for at in path {
-            self.premises(*at, &mut explained, &mut steps);
-        }
+        self.premises(path, &mut explained);
+        let steps: Vec<String> = explained.iter().map(|at| self.step(*at)).collect();
         let older = if old == INITIAL {
             "the initial value".to_owned()
         } else {
@@ -159,18 +155,16 @@ impl Explainer<'_, '_> {
         format!("{}. So {r} comes after {n}, but it sees {older}.", steps.join("; "))
     }
 
-    /// Explains a step, after the steps from which it was derived.
-    fn premises(&self, at: usize, explained: &mut Vec<usize>, steps: &mut Vec<String>) {
-        if explained.contains(&at) {
-            return;
-        }
-        explained.push(at);
-        if let Reason::Seen { path, .. } = &self.edges[at].reason {
-            for earlier in path {
-                self.premises(*earlier, explained, steps);
+    /// Adds each new step of a path, after the steps from which it was derived.
+    fn premises(&self, path: &[usize], explained: &mut Vec<usize>) {
+        for at in path {
+            if !explained.contains(at) {
+                if let Reason::Seen { path: earlier, .. } = &self.edges[*at].reason {
+                    self.premises(earlier, explained);
+                }
+                explained.push(*at);
             }
         }
-        steps.push(self.step(at));
     }
 
     fn step(&self, at: usize) -> String {

@@ -102,8 +102,7 @@ fn find<'a>(
     let order = match graph.order() {
         Ok(order) => order,
         Err(cycle) => {
-            let ops: Vec<OpView<'_>> =
-                graph.shorten(cycle, &|| false).into_iter().map(op).collect();
+            let ops: Vec<_> = graph.shorten(cycle, &|| false).into_iter().map(op).collect();
             let words: Vec<String> = ops.iter().map(describe).collect();
             let text = format!("The causal order has a cycle: {}.", words.join(", "));
             return Ok(Some(super::anomaly("not-causal", text, events(ops))));

@@ -202,16 +202,14 @@ fn remove_impossible(rows: &mut [Row]) {
 /// have written the value, or it is the initial one, none is known to have taken effect; they keep
 /// their unknown outcome and are marked as possibly read.
 fn promote(rows: &mut [Row]) {
+    if !rows.iter().any(|row| row.outcome == Outcome::Info && row.write.is_some()) {
+        return;
+    }
     let mut writers: FxMap<(KeyId, ValueId), Vec<u32>> = FxMap::default();
-    let mut crashed = false;
     for (at, row) in rows.iter().enumerate().filter(|(_, row)| row.outcome != Outcome::Fail) {
         if let Some(value) = row.write {
             writers.entry((row.key, value)).or_default().push(at as u32);
-            crashed |= row.outcome == Outcome::Info;
         }
-    }
-    if !crashed {
-        return;
     }
     let done = rows.iter().filter(|row| row.outcome == Outcome::Ok);
     let mut open: Vec<_> = done.filter_map(|row| Some((row.key, row.read?))).collect();

@@ -40,26 +40,18 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
                 rows[at * width + own] = at as u32;
                 continue;
             }
-            for writer in registers.reads(node).iter().filter_map(|read| read.writer()) {
-                if writer != INITIAL {
-                    let count = &mut row[views.slot(writer)];
-                    *count = (*count).max(registers.position(writer) + 1);
-                }
+            let writers = registers.reads(node).iter().filter_map(|read| read.writer());
+            for writer in writers.filter(|writer| *writer != INITIAL) {
+                let count = &mut row[views.slot(writer)];
+                *count = (*count).max(registers.position(writer) + 1);
             }
             // If a later operation of the process must come before this one, there is a cycle. It
             // is found when the row is used.
             row[own] = row[own].max(at as u32);
             rows.extend_from_slice(&row);
         }
-        View {
-            views,
-            own,
-            rows,
-            sources: BTreeMap::new(),
-            demands: Vec::new(),
-            dirty: (0..nodes.len() as u32).collect(),
-            nodes,
-        }
+        let dirty = (0..nodes.len() as u32).collect();
+        View { views, nodes, own, rows, sources: BTreeMap::new(), demands: Vec::new(), dirty }
     }
 
     /// Returns whether the process has no valid view; `None` if stopped before that is known.
@@ -204,11 +196,8 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
                 let more = more.filter(|(_, (new, old))| new > *old);
                 wanted.extend(more.map(|(slot, (new, _))| (slot, new)));
             }
-            for sources in self.sources.range(views.first(slot) + known..=last).map(|(_, s)| s) {
-                wanted.extend(
-                    sources.iter().map(|s| (views.slot(*s), views.registers.position(*s) + 1)),
-                );
-            }
+            let sources = self.sources.range(views.first(slot) + known..=last).flat_map(|it| it.1);
+            wanted.extend(sources.map(|s| (views.slot(*s), views.registers.position(*s) + 1)));
         }
         Ok(grew)
     }

@@ -275,10 +275,8 @@ pub(crate) fn is_name(text: &str) -> bool {
 
 /// Returns whether `text` is a valid symbol or tag.
 pub(crate) fn is_symbol(text: &str) -> bool {
-    let digit = |c: Option<char>| c.is_some_and(|c| c.is_ascii_digit());
-    let mut chars = text.chars();
-    let first = chars.next();
-    let number = digit(first) || matches!(first, Some('+' | '-')) && digit(chars.next());
+    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let number = unsigned.starts_with(|c: char| c.is_ascii_digit());
     is_name(text) && !number && !text.starts_with('\'') && !matches!(text, "nil" | "true" | "false")
 }
 

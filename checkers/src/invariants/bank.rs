@@ -91,7 +91,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
                 && !(rules.has_sessions && saw_accounts.contains(&op.process()));
             if partial.contains(&op.position) {
                 findings.undecided(|| "reads show one account, but must show all accounts".into());
-            } else if check_read(&bank, op, balances, may_be_empty, &mut findings).is_some() {
+            } else if check_read(&bank, op, balances, may_be_empty, &mut findings) {
                 reads.insert(op.position);
                 saw_accounts.insert(op.process());
             }
@@ -246,29 +246,29 @@ fn balances_of(result: &Value) -> Option<Cow<'_, [(Value, Value)]>> {
     }
 }
 
-/// Checks one read. Returns the sum of its balances, if it has one.
+/// Checks one read. Returns whether its balances have a sum.
 fn check_read(
     bank: &Bank,
     op: OpView<'_>,
     balances: &Value,
     may_be_empty: bool,
     findings: &mut Findings,
-) -> Option<i128> {
+) -> bool {
     let end = op.complete.unwrap_or(op.invoke).index;
     let explain = |what: String| format!("{what}. This is the result of {}.", describe(&op));
     let is_balance = |it: &(Value, Value)| it.1.is_null() || it.1.is_number();
     let Some(balances) = balances_of(balances).filter(|it| it.iter().all(is_balance)) else {
         findings.undecided(|| format!("event {end} returned {balances} instead of balances"));
-        return None;
+        return false;
     };
     if may_be_empty && balances.iter().all(|(_, balance)| *balance == Value::Null) {
-        return None;
+        return false;
     }
     let missing = bank.missing(&balances).map(Value::Int);
     let nil = balances.iter().find(|(_, balance)| balance.is_null()).map(|(account, _)| account);
     if let Some(account) = nil.or(missing.as_ref()) {
         findings.add("nil-balance", [op], || explain(format!("Account {account} has no balance")));
-        return None;
+        return false;
     }
     let mut sum = 0;
     for (account, balance) in &*balances {
@@ -279,7 +279,7 @@ fn check_read(
         let Some(amount) = balance.as_int() else {
             let what = || format!("event {end} shows {balance} in account {account}");
             findings.undecided(|| what() + ", which is not a 64-bit integer");
-            return None;
+            return false;
         };
         if amount < 0 && bank.negative != Some(true) {
             let hint = match bank.negative {
@@ -295,7 +295,7 @@ fn check_read(
         let why = || explain(format!("The balances add up to {sum} instead of {}", bank.total));
         findings.add("wrong-total", [op], why);
     }
-    (!balances.is_empty()).then_some(sum)
+    !balances.is_empty()
 }
 
 #[cfg(test)]

@@ -28,8 +28,7 @@ pub(super) fn count(facts: &OrderHistory<'_>) -> Isolation {
     let mut traces: BTreeMap<(&str, &str), Vec<Option<&str>>> = BTreeMap::new();
     for (service, audit) in facts.audits.iter().filter(|(service, _)| **service != "shipping") {
         for (account, entries) in &audit.entries {
-            let trace = trace(facts, entries, audit, &mut found);
-            traces.insert((*service, *account), trace);
+            traces.insert((*service, *account), trace(facts, entries, audit, &mut found));
         }
     }
     for (op, ledger @ (_, account), amount, version) in &facts.reads {

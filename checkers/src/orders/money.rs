@@ -87,10 +87,8 @@ fn below_zero<'a>(facts: &'a OrderHistory<'_>) -> impl Iterator<Item = Violation
 fn by_ledger<'a>(audit: &'a Audit<'_>) -> impl Iterator<Item = Violation> + 'a {
     audit.accounts.iter().filter_map(|(account, left)| {
         let mut sum = i128::from(audit.initial);
-        let entries = audit.entries.get(account).map(Vec::as_slice).unwrap_or_default();
-        for Effect { step, order, change, after, .. } in
-            entries.iter().filter(|it| it.has_amounts())
-        {
+        let entries = audit.entries.get(account).into_iter().flatten();
+        for Effect { step, order, change, after, .. } in entries.filter(|it| it.has_amounts()) {
             let before = sum;
             sum += i128::from(*change);
             if sum != i128::from(*after) {
@@ -163,11 +161,8 @@ fn by_book(facts: &OrderHistory<'_>, audit: &Audit<'_>, kind: &AccountKind) -> V
 
 /// Checks that the remaining stock is the initial stock minus the shipped items.
 fn parcels(facts: &OrderHistory<'_>) -> Vec<Violation> {
-    let (Some(stock), Some(shipping)) =
-        (facts.audits.get("inventory"), facts.audits.get("shipping"))
-    else {
-        return Vec::new();
-    };
+    let Some(stock) = facts.audits.get("inventory") else { return Vec::new() };
+    let Some(shipping) = facts.audits.get("shipping") else { return Vec::new() };
     let mut accounts = shipping.accounts.keys().peekable();
     if accounts.peek().is_some() && !accounts.any(|it| stock.accounts.contains_key(it)) {
         return Vec::new(); // They are carriers, for example.

@@ -93,9 +93,8 @@ fn for_workload(
     if has_transactions {
         expect_transactions(history)?;
         let is_unknown = requested.models_of(Family::Transactions).is_none();
-        if is_unknown && for_registers(history, requested).is_some() {
-            return Err(usage_error("to check these models, remove --workload"));
-        }
+        let is_for_registers = is_unknown && for_registers(history, requested).is_some();
+        ensure!(!is_for_registers, usage_error("to check these models, remove --workload"));
     }
     let planned = plan.filter(|_| !requested.names_anything());
     if let Some(claims) = planned.and_then(|plan| promised(plan, entry).ok()) {

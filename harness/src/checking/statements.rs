@@ -44,8 +44,7 @@ fn transaction(op: &OpView<'_>, name: Option<&str>) -> Option<Vec<String>> {
     let steps = value.as_list().filter(|steps| steps.len() <= STATEMENTS_MAX)?;
     let name = name.map_or_else(String::new, |name| format!("{}, ", text::label(name)));
     let begin = text::moment(op.invoke.time().0);
-    let mut lines = vec![format!("-- {name}client {}, at {begin}", op.process())];
-    lines.push("begin;".to_owned());
+    let mut lines = vec![format!("-- {name}client {}, at {begin}", op.process()), "begin;".into()];
     for step in steps {
         lines.push(statement(step, op.outcome == EventType::Ok)?);
     }

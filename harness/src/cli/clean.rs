@@ -6,7 +6,7 @@ use crate::run::disk;
 use crate::run::results::{self, StoredVerdict, file};
 use crate::terminal::out;
 use crate::{errln, outln, text};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use chrono::Utc;
 use serde_json::json;
 use std::fs::{self, File};
@@ -83,9 +83,8 @@ fn delete(run: &Path) -> io::Result<()> {
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
-    if !args.results.is_dir() {
-        return Err(usage_error(format!("{}: no such folder", args.results.display())));
-    }
+    let shown = args.results.display();
+    ensure!(args.results.is_dir(), usage_error(format!("{shown}: no such folder")));
     let runs = disk::runs(&args.results).map(|(start, run)| (start, disk::size(&run), run));
     let mut runs: Vec<_> = runs.collect();
     runs.sort();
@@ -143,8 +142,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             outln!("{verb} {} of {total}, {freed} of {all}", deleted.len());
         }
     }
-    if failures > 0 {
-        return Err(usage_error(format!("could not delete {}", text::count(failures, "run"))));
-    }
+    let failed = text::count(failures, "run");
+    ensure!(failures == 0, usage_error(format!("could not delete {failed}")));
     Ok(ExitCode::SUCCESS)
 }

@@ -13,7 +13,7 @@ use crate::run::results::{self, VerdictFile};
 use crate::run::{FinishedRun, Run, disk, machine};
 use crate::terminal::{ci, out, output, summary};
 use crate::{errln, outln};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_checkers::verdict::Valid;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -193,9 +193,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 impl Args {
     /// Returns a run of the target with these options.
     fn resolve(&self, options: &RunOptions) -> Result<Run> {
-        if self.timeout.is_some_and(|timeout| timeout < Duration::from_millis(1)) {
-            return Err(usage_error("--timeout must be at least 1ms"));
-        }
+        let is_too_short = self.timeout.is_some_and(|timeout| timeout < Duration::from_millis(1));
+        ensure!(!is_too_short, usage_error("--timeout must be at least 1ms"));
         let options = &RunOptions { operation_timeout: self.timeout, ..options.clone() };
         let like = self.like.clone().map(Description::Like);
         let description = like.or(self.client.clone().map(Description::Client));

@@ -4,7 +4,7 @@ use super::usage_error;
 use crate::outln;
 use crate::serve::Server;
 use crate::terminal::{interrupt, output};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -32,9 +32,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     if args.results == Path::new(DEFAULT_RESULTS) && !args.results.exists() {
         output::create_folder(Path::new(DEFAULT_RESULTS))?;
     }
-    if !args.results.is_dir() {
-        return Err(usage_error(format!("{}: no such folder", args.results.display())));
-    }
+    let shown = args.results.display();
+    ensure!(args.results.is_dir(), usage_error(format!("{shown}: no such folder")));
     let address = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), args.port);
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();

@@ -179,10 +179,9 @@ fn circumstances(
 }
 
 fn distinct(names: impl Iterator<Item = String>) -> String {
-    let names: BTreeSet<String> = names.collect();
-    let shown: Vec<String> = names.iter().take(8).map(|name| text::label(name)).collect();
-    let more = names.len() - shown.len();
-    let list = shown.join(", ");
+    let mut names = names.collect::<BTreeSet<String>>().into_iter();
+    let list = text::join(names.by_ref().take(8).map(|name| text::label(&name)), ", ");
+    let more = names.len();
     if more > 0 { format!("{list} and {more} more") } else { list }
 }
 

@@ -3,15 +3,13 @@
 
 use super::axis::{self, Frame, n, percent};
 use super::{Sources, lamport, parts, text};
-use crate::plan::Plan;
 use crate::plan::nemesis::windows::Window;
 use crate::why::explanation::{Explanation, Jump, Point};
 use maud::{Markup, html};
 
 /// Renders the section. A simulated run that has not been explained yet gets the command for that.
 pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
-    let plan = sources.plan.filter(|plan| !plan.is_exercise());
-    let is_simulated = plan.is_some_and(Plan::is_simulated);
+    let is_simulated = sources.plan.is_some_and(|plan| !plan.is_exercise() && plan.is_simulated());
     html! {
         @if is_simulated && !sources.verdict.anomalies.is_empty() {
             section id="causes" aria-labelledby="causes-title" {

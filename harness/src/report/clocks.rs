@@ -59,9 +59,8 @@ impl Piece {
     fn describe(&self) -> String {
         let mut words = format!("{}: {}", text::label(&self.node), offset_label(self.offset));
         if self.drift_ppm != 0 {
-            let percent = self.drift_ppm as f64 / 10_000.0;
-            let _ =
-                write!(words, ", drifts by {percent:+} % to {}", offset_label(self.at(self.end)));
+            let (percent, to) = (self.drift_ppm as f64 / 10_000.0, offset_label(self.at(self.end)));
+            let _ = write!(words, ", drifts by {percent:+} % to {to}");
         }
         if let Some((by, period)) = self.strobe {
             let (by, period) = (offset_label(by), text::span(period));
@@ -99,8 +98,7 @@ fn plot(pieces: &[Piece], nodes: &Hues<'_>, windows: &[Window], end: u64) -> Mar
     let zero = frame.top + frame.height * up / (up + down).max(1.0);
     let unit = frame.height / (up + down).max(1.0);
     let y = move |offset: i64| zero - scaled(offset) * unit;
-    let shades: Vec<Window> =
-        windows.iter().filter(|window| window.kind == "clock").cloned().collect();
+    let shades: Vec<_> = windows.iter().filter(|window| window.kind == "clock").cloned().collect();
     let level = |decade| (zero - f64::from(decade) * unit, decade_label(decade));
     let levels: Vec<_> = (-(down as i32)..=(up as i32)).map(level).collect();
     let lines = html! {

@@ -73,9 +73,8 @@ impl Curves {
 
     /// Returns the highest rate in the plot, per second.
     pub(crate) fn highest(&self) -> f64 {
-        let heights =
-            |slice: &[u32; 4]| (0..4).map(|at| self.height(slice, at)).fold(0.0, f64::max);
-        self.slices.iter().map(heights).fold(0.0, f64::max)
+        let heights = self.slices.iter().flat_map(|it| (0..4).map(move |at| self.height(it, at)));
+        heights.fold(0.0, f64::max)
     }
 
     /// Returns the upper edge of a curve. The wasted work lies on top of the goodput.

@@ -57,8 +57,7 @@ pub(super) fn figure(
     shown.sort_by_key(|(_, log)| Reverse(log.count));
     shown.truncate(LOGS_MAX);
     let readers = readers(&shown);
-    let name =
-        |(at, process): (usize, &Process)| (format!("kind{at}"), format!("client {process}"));
+    let name = |(at, process)| (format!("kind{at}"), format!("client {process}"));
     let names = [("ok".to_owned(), "acknowledged".to_owned())];
     let names: Vec<_> = names.into_iter().chain(readers.iter().enumerate().map(name)).collect();
     html! {

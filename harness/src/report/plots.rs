@@ -4,10 +4,8 @@
 use super::axis::{self, Frame, n, percent};
 use super::goodput::Curves;
 use super::parts::{fault_key, key};
-use super::statuses::{Tenure, roles};
-use super::{
-    Sources, StatusLine, availability, clocks, latency, network, offsets, ops, rate, text,
-};
+use super::statuses::{StatusLine, Tenure, roles};
+use super::{Sources, availability, clocks, latency, network, offsets, ops, rate, text};
 use crate::plan::nemesis::windows::{self, Window};
 use maud::{Markup, html};
 use quorate_checkers::history::History;

@@ -8,7 +8,7 @@ use crate::world::WorldEvent;
 use crate::world::cluster::{ActionResult, Cluster, ClusterError, NodeExit};
 use crate::world::network::Links;
 use crate::world::remote::Faults;
-use crate::world::statuses::{self, StatusSource};
+use crate::world::statuses::StatusSource;
 use futures_util::future::join_all;
 use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::NodeId;
@@ -133,7 +133,7 @@ impl FaultActions for Injector {
     }
 
     async fn leader(&mut self) -> Option<NodeId> {
-        statuses::leader(&self.status_source, self.cluster.members(), &self.cluster.running()).await
+        self.status_source.leader(self.cluster.members(), &self.cluster.running()).await
     }
 
     async fn kill(&mut self, nodes: &[NodeId]) -> FaultOutcome {

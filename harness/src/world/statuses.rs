@@ -100,6 +100,41 @@ impl StatusSource {
     fn is_slow(&self) -> bool {
         matches!(self, StatusSource::Commands(_))
     }
+
+    /// Asks all members at once. Those that do not answer in time are missing.
+    async fn query(&self, members: &[NodeId]) -> BTreeMap<NodeId, Status> {
+        let limit = if self.is_slow() { SLOW_ANSWER_MAX } else { ANSWER_MAX };
+        self.query_within(members, limit).await
+    }
+
+    async fn query_within(&self, members: &[NodeId], limit: Duration) -> BTreeMap<NodeId, Status> {
+        let answers = members.iter().map(|node| async {
+            let status = timeout(limit, self.status(*node)).await.ok().flatten()?;
+            Some((*node, status))
+        });
+        join_all(answers).await.into_iter().flatten().collect()
+    }
+
+    /// Returns the node that is hit by faults aimed at the leader. Waits up to [`LEADER_MAX`] if
+    /// there is none, such as during an election. `running` are the members that are neither down
+    /// nor paused.
+    pub(super) async fn leader(&self, members: &[NodeId], running: &[NodeId]) -> Option<NodeId> {
+        let until = Instant::now() + LEADER_MAX;
+        loop {
+            let answers = self.query(members).await;
+            let mut leader = world::leader_or_coordinator(&answers);
+            if leader.is_none() && (self.is_slow() || answers.is_empty()) {
+                let limit = if self.is_slow() { SLOW_RETRY_MAX } else { LEADER_MAX };
+                let silent = running.iter().copied().filter(|node| !answers.contains_key(node));
+                let late = self.query_within(&silent.collect::<Vec<_>>(), limit).await;
+                leader = world::leader_or_coordinator(&late);
+            }
+            if leader.is_some() || Instant::now() >= until {
+                return leader.or_else(|| self.substitute());
+            }
+            tokio::time::sleep(LEADER_RETRY).await;
+        }
+    }
 }
 
 /// The latest status of each node. Nodes that did not answer the last time are missing.
@@ -111,49 +146,7 @@ pub(super) async fn poll(statuses: Statuses, source: Arc<StatusSource>, members:
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let answers = query(&source, &members).await;
+        let answers = source.query(&members).await;
         *locked(&statuses) = answers;
-    }
-}
-
-/// Asks all members at once. Those that do not answer in time are missing.
-async fn query(source: &StatusSource, members: &[NodeId]) -> BTreeMap<NodeId, Status> {
-    let limit = if source.is_slow() { SLOW_ANSWER_MAX } else { ANSWER_MAX };
-    query_within(source, members, limit).await
-}
-
-async fn query_within(
-    source: &StatusSource,
-    members: &[NodeId],
-    limit: Duration,
-) -> BTreeMap<NodeId, Status> {
-    let answers = members.iter().map(|node| async {
-        let status = timeout(limit, source.status(*node)).await.ok().flatten()?;
-        Some((*node, status))
-    });
-    join_all(answers).await.into_iter().flatten().collect()
-}
-
-/// Returns the node that is hit by faults aimed at the leader. Waits up to [`LEADER_MAX`] if there
-/// is none, such as during an election. `running` are the members that are neither down nor paused.
-pub(super) async fn leader(
-    source: &StatusSource,
-    members: &[NodeId],
-    running: &[NodeId],
-) -> Option<NodeId> {
-    let until = Instant::now() + LEADER_MAX;
-    loop {
-        let answers = query(source, members).await;
-        let mut leader = world::leader_or_coordinator(&answers);
-        if leader.is_none() && (source.is_slow() || answers.is_empty()) {
-            let limit = if source.is_slow() { SLOW_RETRY_MAX } else { LEADER_MAX };
-            let silent = running.iter().copied().filter(|node| !answers.contains_key(node));
-            let late = query_within(source, &silent.collect::<Vec<_>>(), limit).await;
-            leader = world::leader_or_coordinator(&late);
-        }
-        if leader.is_some() || Instant::now() >= until {
-            return leader.or_else(|| source.substitute());
-        }
-        tokio::time::sleep(LEADER_RETRY).await;
     }
 }

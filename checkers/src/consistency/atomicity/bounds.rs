@@ -29,9 +29,8 @@ impl<'a> TimedAccesses<'a> {
     pub(super) fn of(accesses: &'a [Access], versions: usize) -> Option<TimedAccesses<'a>> {
         let initial = WriteTime { begin: 0, latest: 0, read: None };
         let mut writes = vec![initial; versions];
-        for access in accesses {
-            if let Some(number) = access.write {
-                let Access { begin, end, read, .. } = *access;
+        for &Access { begin, end, read, write } in accesses {
+            if let Some(number) = write {
                 writes[number as usize] = WriteTime { begin, latest: end, read };
             }
         }

@@ -1,6 +1,6 @@
 //! Parses JSON numbers into 64 bits if they fit, and keeps others as text.
 
-use super::{JsonError, Problem, Scanner};
+use super::{JsonError, Scanner};
 use crate::value::{Number, Value};
 
 /// Every integer with this many digits fits into 64 bits.
@@ -50,8 +50,7 @@ pub(super) fn number(scanner: &mut Scanner<'_>) -> Result<Value, JsonError> {
     if scanner.at == integer_end {
         return Ok(text.parse().map_or_else(|_| Value::BigInt(text.into()), Value::Int));
     }
-    let problem = Problem::Broken("a number whose exponent is too large");
-    number_value(text).ok_or(JsonError { at: begin, problem })
+    number_value(text).ok_or(super::text::broken(begin, "a number whose exponent is too large"))
 }
 
 fn digits(scanner: &mut Scanner<'_>) -> Result<(), JsonError> {

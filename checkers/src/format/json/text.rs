@@ -29,17 +29,14 @@ fn plain<'a>(scanner: &mut Scanner<'a>) -> Result<&'a str, JsonError> {
 pub(crate) fn escape(scanner: &mut Scanner<'_>) -> Result<char, JsonError> {
     let begin = scanner.at;
     scanner.at += 1;
-    let Some(kind) = scanner.text.as_bytes().get(scanner.at) else {
-        return Err(scanner.expected("an escape"));
-    };
-    let plain = match kind {
-        b'"' | b'\\' | b'/' => char::from(*kind),
-        b'b' => '\u{8}',
-        b'f' => '\u{c}',
-        b'n' => '\n',
-        b'r' => '\r',
-        b't' => '\t',
-        b'u' => {
+    let plain = match scanner.text.as_bytes().get(scanner.at).copied() {
+        Some(kind @ (b'"' | b'\\' | b'/')) => char::from(kind),
+        Some(b'b') => '\u{8}',
+        Some(b'f') => '\u{c}',
+        Some(b'n') => '\n',
+        Some(b'r') => '\r',
+        Some(b't') => '\t',
+        Some(b'u') => {
             scanner.at += 1;
             return unicode(scanner, begin);
         }

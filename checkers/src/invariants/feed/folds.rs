@@ -83,12 +83,10 @@ fn check_unique_versions(feed: &Feed<'_>, is_unusual: bool, findings: &mut Findi
     });
     // The first event with each version, and whether a second one was reported.
     let mut owners: FxMap<_, (i64, &OpView<'_>, bool)> = FxMap::default();
-    for (Append { event, stream, .. }, version, op) in
-        acknowledged.chain(polled).filter(|it| it.1 > 0)
-    {
-        let (other, witness, is_reported) = owners
-            .entry((*stream, version, is_unusual.then(|| op.f())))
-            .or_insert((*event, op, false));
+    let positive = acknowledged.chain(polled).filter(|it| it.1 > 0);
+    for (Append { event, stream, .. }, version, op) in positive {
+        let key = (*stream, version, is_unusual.then(|| op.f()));
+        let (other, witness, is_reported) = owners.entry(key).or_insert((*event, op, false));
         if other != event && !std::mem::replace(is_reported, true) {
             findings.add("version-twice", [**witness, *op], || {
                 let stream = key_text(stream);

@@ -16,8 +16,7 @@ pub(super) fn check(steps: &Steps<'_>, findings: &mut Findings) {
     }
     let span = |txn| {
         let op = steps.op(txn);
-        let end = op.complete.filter(|_| op.outcome == EventType::Ok);
-        (op.invoke.index, end.map(|event| event.index))
+        (op.invoke.index, op.end().filter(|_| op.outcome == EventType::Ok))
     };
     // A message that was polled before it was sent is reported as such.
     let reads = steps.polled.iter().filter_map(|step| {
@@ -27,7 +26,7 @@ pub(super) fn check(steps: &Steps<'_>, findings: &mut Findings) {
         is_possible.then_some((sender, step.txn))
     });
     for (kind, txns, dependencies) in cycles_of_reads((0..count).map(span), reads) {
-        let ops: Vec<_> = txns.iter().map(|txn| steps.op(*txn)).collect();
+        let ops = txns.iter().map(|txn| steps.op(*txn));
         findings.add(kind.name(), ops, || explain(steps, &txns, &dependencies));
     }
 }

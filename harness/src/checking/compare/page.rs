@@ -67,11 +67,9 @@ fn headline(comparison: &Comparison) -> String {
     };
     let is_same = rest.iter().all(|column| words(column) == words(first));
     let recoveries = comparison.goodputs().map(|(name, it)| [name, it.describe()].join(" "));
-    let recoveries: Vec<String> = recoveries.collect();
+    let recoveries = text::join(recoveries, "; ");
     match (is_same, differ) {
-        _ if comparison.rows.is_empty() && !recoveries.is_empty() => {
-            text::visible(&recoveries.join("; "))
-        }
+        _ if comparison.rows.is_empty() && !recoveries.is_empty() => text::visible(&recoveries),
         _ if comparison.rows.is_empty() => "Comparison".to_owned(),
         _ if rest.is_empty() => text::visible(&format!("{} {}", first.name, words(first))),
         (true, true) => format!("Each {}, but they differ otherwise", words(first)),

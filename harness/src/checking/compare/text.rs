@@ -103,13 +103,12 @@ fn print_service(name: &str, service: &Service, style: Style) {
     for (what, words) in shares(service) {
         outln!("  {what:20}  {words}");
     }
+    let period = |&(begin, end): &(f64, f64)| format!("{begin:.0} to {end:.0} ms");
     for outage in service.outages.iter().filter(|outage| !outage.windows_ms.is_empty()) {
-        let windows = outage.windows_ms.iter();
-        let windows: Vec<String> =
-            windows.map(|(begin, end)| format!("{begin:.0} to {end:.0} ms")).collect();
-        let (begin, end) = (outage.begin_ms, outage.end_ms);
-        let fault = format!("{} {}, {begin:.0} to {end:.0} ms", outage.fault, outage.on);
-        outln!("  {:20}  no answer from {} ({fault})", "unavailable", windows.join(", "));
+        let windows = crate::text::join(outage.windows_ms.iter().map(period), ", ");
+        let during = period(&(outage.begin_ms, outage.end_ms));
+        let fault = format!("{} {}, {during}", outage.fault, outage.on);
+        outln!("  {:20}  no answer from {windows} ({fault})", "unavailable");
     }
 }
 

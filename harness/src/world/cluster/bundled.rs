@@ -4,6 +4,7 @@
 
 use super::{Child, ClusterError, Launch, Setup, SignalScope, logs, node_folder};
 use crate::world::proxy::Proxies;
+use anyhow::Result;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::future::BoxFuture;
@@ -12,7 +13,6 @@ use quorate_targets::host::{AUTHORIZATION, lose_unsynced};
 use quorate_targets::node::NodeId;
 use serde::Deserialize;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::process::Stdio;
 use tokio::process::Command;
 use tokio::sync::oneshot;
@@ -52,7 +52,7 @@ impl Launch for Bundled {
         self.book.set(node, None);
     }
 
-    fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, anyhow::Result<()>> {
+    fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, Result<()>> {
         let lost = lose_unsynced(&node_folder(&self.setup.folder, node).join("data"));
         Box::pin(async { Ok(lost?) })
     }
@@ -61,13 +61,12 @@ impl Launch for Bundled {
 impl Bundled {
     async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Child, ClusterError> {
         let setup = &self.setup;
-        let folder = node_folder(&setup.folder, node);
-        let (child, ready_line) = self.spawn(node, incarnation, &folder)?;
+        let (child, ready_line) = self.spawn(node, incarnation)?;
         let line = tokio::select! {
             Ok(line) = ready_line => line,
             ended = child.end() => return child.ended_early(incarnation, ended),
             () = sleep(setup.ready_max) => {
-                let log = logs::log_excerpt(&folder);
+                let log = logs::log_excerpt(&node_folder(&setup.folder, node));
                 return Err(ClusterError::not_ready(node, setup.ready_max, &log));
             }
         };
@@ -82,14 +81,10 @@ impl Bundled {
     }
 
     /// Starts the process. Also returns the first line of its output that is a JSON object.
-    fn spawn(
-        &self,
-        node: NodeId,
-        incarnation: u32,
-        folder: &Path,
-    ) -> anyhow::Result<(Child, oneshot::Receiver<String>)> {
+    fn spawn(&self, node: NodeId, incarnation: u32) -> Result<(Child, oneshot::Receiver<String>)> {
         let setup = &self.setup;
-        std::fs::create_dir_all(folder)?;
+        let folder = node_folder(&setup.folder, node);
+        std::fs::create_dir_all(&folder)?;
         let mut command = Command::new(&setup.program);
         command
             .args(&setup.arguments)

@@ -41,8 +41,7 @@ impl Client {
 impl Connection for Client {
     fn ask(&mut self, request: Request, _: Instant) -> Pending<'_, Response> {
         Box::pin(async {
-            let outcome = self.0.call(self.1, without_session(request)).await;
-            match outcome {
+            match self.0.call(self.1, without_session(request)).await {
                 Outcome::Answered(response) => match error_of(&response) {
                     None => Ok(response),
                     Some((true, why)) => Err(CallError::Refused(why.to_owned())),

@@ -234,17 +234,16 @@ async fn store(open: &mut Open, op: store::Op) -> Result<store::Response, CallEr
     match op {
         store::Op::Add { key, element, .. } => {
             open.write(&format!("{key}/{element}"), &element).await?;
+            Ok(store::Response::Done { token: None })
         }
         store::Op::Remove { key, element, .. } => {
-            return Ok(store::Response::removed(open.delete(&format!("{key}/{element}")).await?));
+            Ok(store::Response::removed(open.delete(&format!("{key}/{element}")).await?))
         }
         store::Op::Elements { key, .. } => {
-            let elements = open.scan(&format!("{key}/")).await?;
-            return Ok(store::Response::Elements { elements });
+            Ok(store::Response::Elements { elements: open.scan(&format!("{key}/")).await? })
         }
-        _ => return Err(CallError::unsupported()),
+        _ => Err(CallError::unsupported()),
     }
-    Ok(store::Response::Done { token: None })
 }
 
 /// Returns the results of reads that were combined into one SELECT. A key may be read repeatedly.

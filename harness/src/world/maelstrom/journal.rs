@@ -49,10 +49,8 @@ impl Journal {
 
     /// Records the fate of a message. A message that arrived once stays delivered.
     pub(super) fn set_fate(&mut self, number: u64, fate: Fate, now: Nanos) {
-        let place = self.messages.binary_search_by_key(&number, |message| message.number);
-        let Some(message) = place.ok().and_then(|place| self.messages.get_mut(place)) else {
-            return;
-        };
+        let Ok(place) = self.messages.binary_search_by_key(&number, |it| it.number) else { return };
+        let message = &mut self.messages[place];
         if message.fate != Fate::Delivered {
             (message.fate, message.ended) = (fate, Some(now.0));
         } else if fate == Fate::Delivered {

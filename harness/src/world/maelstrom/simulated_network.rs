@@ -299,17 +299,16 @@ impl State {
         };
         // Services receive each request only once; otherwise no node could use them safely.
         let again = transmission.again.filter(|_| !matches!(envelope.to, Endpoint::Service(_)));
+        let due = |delay: Nanos| Nanos(now.0.saturating_add(delay.0));
         if let Some(delay) = again {
-            let due = Nanos(now.0.saturating_add(delay.0));
-            self.in_transit.insert((due, number, true), envelope.clone());
+            self.in_transit.insert((due(delay), number, true), envelope.clone());
         }
         if transmission.lost {
             self.journal.set_fate(number, Fate::Lost, now);
         } else if transmission.delay == Nanos(0) {
             self.arrive(number, envelope, now);
         } else {
-            let due = Nanos(now.0.saturating_add(transmission.delay.0));
-            self.in_transit.insert((due, number, false), envelope);
+            self.in_transit.insert((due(transmission.delay), number, false), envelope);
         }
     }
 

@@ -100,10 +100,8 @@ impl LinkState {
 
     /// Records the fate of a message from [`LinkState::pop_due`].
     pub(in crate::world) fn note_delivery(&self, waiting: &Waiting, fate: Fate) {
-        let fate = match fate {
-            Fate::Forwarded if waiting.corrupted => Fate::Corrupted,
-            fate => fate,
-        };
+        let is_corrupted = waiting.corrupted && fate == Fate::Forwarded;
+        let fate = if is_corrupted { Fate::Corrupted } else { fate };
         self.traffic.note(&waiting.frame, waiting.arrived, fate);
     }
 }

@@ -84,9 +84,7 @@ impl Receiver {
     /// Writes complete frames. Data that a failing connection has accepted is lost, as in any
     /// network. The next connection begins with a complete frame.
     async fn send(&mut self, frames: &[u8], peer: Option<SocketAddr>) -> Fate {
-        if self.stream.as_ref().is_some_and(has_ended) {
-            self.stream = None;
-        }
+        self.stream.take_if(|stream| has_ended(stream));
         if self.stream.is_none() {
             self.connect(peer).await;
         }

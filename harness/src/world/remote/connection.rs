@@ -135,10 +135,8 @@ async fn greet(
 
 /// Writes the lines to the agent, and an empty line whenever there is none for a while.
 async fn write(mut stdin: ChildStdin, mut queue: UnboundedReceiver<Vec<u8>>) {
-    loop {
-        let line = timeout(HEARTBEAT, queue.recv()).await.unwrap_or(Some(b"\n".to_vec()));
-        let Some(line) = line.filter(|line| !line.is_empty()) else { return };
-        if stdin.write_all(&line).await.is_err() {
+    while let Some(line) = timeout(HEARTBEAT, queue.recv()).await.unwrap_or(Some(b"\n".to_vec())) {
+        if line.is_empty() || stdin.write_all(&line).await.is_err() {
             return;
         }
     }

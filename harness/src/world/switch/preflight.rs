@@ -24,8 +24,7 @@ pub(super) fn check(switch: &Switch) -> Result<()> {
     let mut sockets = Vec::new();
     for node in &nodes {
         let ip = address(*node);
-        let socket = switch.on(*node, move || UdpSocket::bind((ip, PORT)))?;
-        sockets.push((*node, socket));
+        sockets.push((*node, switch.on(*node, move || UdpSocket::bind((ip, PORT)))?));
     }
     let cut = |hides: fn(&NodeId, &NodeId) -> bool| -> Grudge {
         let unheard = |to: &NodeId| nodes.iter().filter(|from| hides(from, to)).copied().collect();

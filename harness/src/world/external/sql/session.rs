@@ -188,9 +188,8 @@ impl Open {
         new: &Value,
     ) -> Result<bool, SqlError> {
         let cas = format!("UPDATE {} SET v = ? WHERE k = ? AND v = ?", self.sql.table_of(key));
-        let texts = [new.to_string(), key.to_owned(), old.to_string()];
-        let changed = self.connection.change(&cas, &texts.each_ref().map(String::as_str)).await?;
-        Ok(changed > 0)
+        let (old, new) = (old.to_string(), new.to_string());
+        Ok(self.connection.change(&cas, &[&new, key, &old]).await? > 0)
     }
 
     /// Returns the values of all keys with this prefix, ordered by key.
