@@ -38,10 +38,12 @@ impl Sums {
         [self.low, self.high]
     }
 
-    /// Returns an impossible sum and the bound that it violates. They identify the anomaly, so
-    /// that a smaller history cannot fail only because it lacks adds.
+    /// Returns an impossible sum and the bound that it violates, or both for a gap. They identify
+    /// the anomaly, so that a smaller history cannot fail only because it lacks adds.
     pub(super) fn excluding(&self, sum: i128) -> Value {
-        Value::from([sum, sum.clamp(self.low, self.high)].map(Value::integer))
+        let low = if sum > self.high { self.high } else { self.low };
+        let high = if sum < self.low { self.low } else { self.high };
+        Value::from([sum, low, high].map(Value::integer))
     }
 
     pub(super) fn are_exact(&self) -> bool {

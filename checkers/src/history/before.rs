@@ -57,20 +57,20 @@ impl History {
         if self.declared(super::INITIAL).is_some() {
             return None;
         }
-        let Some(earlier) = self.earlier_elements().or_else(|| self.earlier_values()) else {
-            if self.is_run() {
-                return None;
-            }
-            if is_feed(self) {
-                return contents::without_old_feeds(self);
-            }
-            return self
-                .after(&contents::old_texts(self))
+        if let Some(lists) = self.earlier_elements() {
+            self.after(&lists, "append")
+        } else if let Some(values) = self.earlier_values() {
+            self.after(&values, "w")
+        } else if self.is_run() {
+            None
+        } else if is_feed(self) {
+            contents::without_old_feeds(self)
+        } else {
+            self.after(&contents::old_texts(self), "w")
                 .or_else(|| contents::without_old_counters(self))
                 .or_else(|| contents::with_open_members(self))
-                .or_else(|| contents::with_old_items(self));
-        };
-        self.after(&earlier)
+                .or_else(|| contents::with_old_items(self))
+        }
     }
 
     /// Like [`History::with_earlier_writes`], if the objects are known to be registers. The lists
@@ -79,7 +79,7 @@ impl History {
         if self.has_known_start() {
             return None;
         }
-        self.after(&self.first_values(true)?)
+        self.after(&self.first_values(true)?, "w")
     }
 
     /// Returns whether the first reads of all registers found the same value that nobody wrote.
@@ -229,13 +229,7 @@ impl History {
             "read" => op.output().is_some_and(|seen| !seen.is_null() && seen.as_items().is_none()),
             verb => verb == "cas",
         });
-        self.first_values(has_lists || self.has_lists_in_rows())
-    }
-
-    /// Returns whether transactions store whole lists, and append to none.
-    pub(crate) fn has_lists_in_rows(&self) -> bool {
-        self.may_have_step(&["w", "insert"], |_, value| value.as_list().is_some())
-            && !self.may_have_step(&["append"], |_, _| true)
+        self.first_values(has_lists)
     }
 
     /// Returns these values. Reads of lists count only if a register `has_lists` as values.
@@ -267,25 +261,19 @@ impl History {
     }
 
     /// Returns this history after concurrent writes of these values, with the first of them.
-    fn after(&self, earlier: &[(Object<'_>, Value)]) -> Option<(History, Value)> {
+    /// Transactions write with the step `verb`: `w` stores a value, and `append` its elements.
+    fn after(&self, earlier: &[(Object<'_>, Value)], verb: &str) -> Option<(History, Value)> {
         let (_, example) = earlier.first()?;
         let has_rows = Workload::guess(self) == Ok(Workload::ClosedPredicate);
-        let step = |name: &str, key: &Value, value: &Value| {
-            Value::list([Value::str(name), key.clone(), value.clone()])
-        };
         let event = |(((key, register), value), process): (&(Object<'_>, Value), _)| {
-            let (f, value) =
-                match (*register, value.as_list().filter(|_| !self.has_lists_in_rows())) {
-                    (None, _) => ("write", value.clone()),
-                    (Some(row), None) if value.is_null() && has_rows => {
-                        ("txn", [step("delete", row, value)].into())
-                    }
-                    (Some(register), None) => ("txn", [step("w", register, value)].into()),
-                    (Some(list), Some(elements)) => {
-                        let steps = elements.iter().map(|element| step("append", list, element));
-                        ("txn", Value::List(steps.collect()))
-                    }
-                };
+            let parts = value.as_list().filter(|_| verb == "append");
+            let parts = parts.unwrap_or(std::slice::from_ref(value)).iter();
+            let verb = if value.is_null() && has_rows { "delete" } else { verb };
+            let step = |row: &Value, part: &Value| [verb.into(), row.clone(), part.clone()].into();
+            let (f, value) = match register {
+                None => ("write", value.clone()),
+                Some(row) => ("txn", Value::List(parts.map(|part| step(row, part)).collect())),
+            };
             Event { key: key.cloned(), ..Event::new(process, EventType::Invoke, f.into(), value) }
         };
         let writes = earlier.iter().zip(self.unused_processes()).map(event).collect();
@@ -434,7 +422,7 @@ fn steps<'a>(op: &OpView<'a>, is_seen: bool) -> Option<Vec<(&'a str, &'a Value, 
 }
 
 /// Adds what an operation read and wrote. Returns `None` if it is not an operation of registers.
-/// A read of a list is one only if other operations show that lists are values, and not rows.
+/// Outside transactions, a read of a list is one only if lists are values, and not rows.
 fn collect<'a>(
     op: &OpView<'a>,
     is_seen: bool,
@@ -483,7 +471,6 @@ fn collect<'a>(
                         own.insert((key, value));
                         add(Some(key), value, true);
                     }
-                    "r" | "read" if value.as_items().is_some() && !has_lists => return None,
                     "r" | "read" if own.contains(&(key, value)) => {}
                     "rp" => {
                         let rows = value.as_map().unwrap_or_default().iter();

@@ -278,7 +278,7 @@ fn check_read(
         }
         let Some(amount) = balance.as_int() else {
             let what = || format!("event {end} shows {balance} in account {account}");
-            findings.undecided(|| what() + ", which is not a 64-bit integer");
+            findings.undecided(|| what() + ", which is not a 64-bit integer; record cents");
             return false;
         };
         if amount < 0 && bank.negative != Some(true) {

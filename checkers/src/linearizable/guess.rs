@@ -9,6 +9,7 @@
 
 use super::describe::success;
 use super::objects::{holder_names, lock_client, lock_input, permits_were_available};
+use super::options::CROWDED;
 use super::report::check;
 use super::variant::crash;
 use super::{ModelKind, Options};
@@ -91,10 +92,11 @@ fn is_number(value: &Value) -> bool {
 /// That may be the sum of a counter, or something that a set does not define, such as a revision.
 /// If a negative number or a fraction is added, 0 and 1 are likely sums, too.
 fn may_return_sums(history: &History) -> bool {
+    let may_sum_to_bit = history
+        .ops()
+        .any(|op| !matches!(op.input(), Value::Int(0..) | Value::BigInt(_) | Value::Null));
     let is_sum = |op: OpView<'_>| {
         let result = op.output().filter(|result| *result != op.input());
-        let may_sum_to_bit =
-            !matches!(op.input(), Value::Int(0..) | Value::BigInt(_) | Value::Null);
         result
             .is_some_and(|it| is_number(it) && (may_sum_to_bit || !matches!(it, Value::Int(0 | 1))))
     };
@@ -161,7 +163,11 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
     let Some((other, second)) = reports.find(|(_, other)| other.valid != report.valid) else {
         return report;
     };
+    // Each order of a lock with an owner is one of a mutex, too, and needs no search.
+    let is_crowded_lock = kinds == [ModelKind::Mutex, ModelKind::OwnedLock]
+        && report.why.as_ref().is_some_and(|why| why.contains(CROWDED));
     match (report.valid, second.valid) {
+        (Valid::Unknown, Valid::True) if is_crowded_lock => return second,
         (Valid::Unknown, _) => return report,
         (_, Valid::Unknown) => return second,
         _ => {}

@@ -482,6 +482,17 @@ fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
             groups[source] = None;
         }
     }
+    // Without its take, an item that is added again would seem to have stayed.
+    let mut added: BTreeMap<&Value, VecDeque<u32>> = BTreeMap::new();
+    for op in history.ops().filter(|op| !observes(op)) {
+        if let Some(item) = op.output().filter(|_| takes(&op)) {
+            let own = added.entry(item).or_default();
+            let add = if kind == ModelKind::Stack { own.pop_back() } else { own.pop_front() };
+            groups[op.position] = add;
+        } else {
+            added.entry(op.input()).or_default().push_back(op.position as u32);
+        }
+    }
     // Without its first removal, an initial element would seem lost.
     let removes = |op: &OpView<'_>| {
         matches!(op.f().as_str(), "remove" | "delete")

@@ -72,6 +72,8 @@ impl fmt::Debug for Options<'_> {
     }
 }
 
+pub(super) const CROWDED: &str = "operations are open at once, too many for the search";
+
 /// The reason why there is no verdict.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unknown {
@@ -85,7 +87,7 @@ pub enum Unknown {
     #[error("the check reached its time limit")]
     Stopped,
     /// More operations were open at once than the search supports.
-    #[error("{0} operations are open at once, too many for the search")]
+    #[error("{0} {CROWDED}")]
     Open(usize),
     /// The model broke its contract: a call that it declares to only observe changed the state.
     #[error("the model declares {0} read-only, but it changed the state")]

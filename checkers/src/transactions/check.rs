@@ -34,7 +34,11 @@ impl Workload {
         let shows = |workloads: &[Workload]| parse::shows(history, workloads);
         // Rows can also be read and written by key, and their values may be lists.
         let has_rows = shows(&[ClosedPredicate]);
-        if shows(&[Append]) && !(has_rows && history.has_lists_in_rows()) {
+        let stores_lists = || {
+            history.may_have_step(&["w", "insert"], |_, value| value.as_list().is_some())
+                && !history.may_have_step(&["append"], |_, _| true)
+        };
+        if shows(&[Append]) && !(has_rows && stores_lists()) {
             let is_mixed = shows(&[Register, ClosedPredicate]);
             return if is_mixed { Err(MixedWorkloads) } else { Ok(Append) };
         }

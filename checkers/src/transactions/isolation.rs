@@ -2,8 +2,8 @@
 //!
 //! If the order of versions cannot be inferred, [`super::check`] reports what is certain and
 //! leaves the rest open. The checkers here decide it: weak levels in near-linear time, strong
-//! ones by a search within a budget. They work on registers only; for lists, nothing is left to
-//! decide.
+//! ones by a search within a budget. The reads of lists show their order, so only causal
+//! consistency is left to decide for them.
 
 use super::registers::ReadsFrom;
 use super::serial::{self, Effort, Goal};

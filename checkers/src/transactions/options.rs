@@ -12,10 +12,9 @@ crate::named_enum! {
     pub enum Workload {
         /// Lists that transactions append to.
         Append = "append",
-        /// Registers; each value is written to a key at most once.
+        /// Registers that transactions write.
         Register = "wr",
-        /// Rows that are inserted and deleted, and are read by key or by predicate; each value is
-        /// written to a row at most once.
+        /// Rows that are inserted and deleted, and are read by key or by predicate.
         ClosedPredicate = "closed-predicate",
     }
 }

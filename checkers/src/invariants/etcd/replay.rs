@@ -62,6 +62,8 @@ enum Stage {
     Readers,
 }
 
+const NO_LEASE: &str = "succeeded with a lease that did not exist.";
+
 /// An anomaly: its type, its operations and its explanation.
 type Failure<'a> = (&'static str, Vec<OpView<'a>>, String);
 
@@ -90,7 +92,9 @@ pub(super) fn check<'a>(
     match (is_valid, replay.furthest) {
         (Some(true), _) => {}
         (Some(false), Some(((revision, _), (kind, ops, explanation)))) => {
-            findings.add_about(kind, (None, &Value::Int(revision)), ops, || explanation);
+            // A smaller history must not fail only because it lacks a grant.
+            let subject = [Value::Int(revision), explanation.ends_with(NO_LEASE).into()].into();
+            findings.add_about(kind, (None, &subject), ops, || explanation);
         }
         (_, furthest) => findings.undecided(|| {
             let revision = furthest.map_or(1, |((revision, _), _)| revision);
@@ -374,8 +378,7 @@ impl<'a> Replay<'_, '_, 'a> {
         let (Action::Txn(txn), Some(answer), Some((is_else, results))) =
             (&request.action, request.answer, found)
         else {
-            let why =
-                format!("The {} succeeded with a lease that did not exist.", name(&request.op));
+            let why = format!("The {} {NO_LEASE}", name(&request.op));
             return ("wrong-result", vec![request.op], why);
         };
         let right = Answer { is_else, results: &results, ..answer };

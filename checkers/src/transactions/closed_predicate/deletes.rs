@@ -33,7 +33,13 @@ fn may_vanish(table: &Table, report: &CheckerReport, check: Check<'_>, checks: &
     }
     let deletes = deletes_in_doubt(table);
     let within = |anomaly: &Anomaly| -> Vec<usize> {
-        anomaly.ops.iter().filter_map(|event| deletes.get(&event.0)).flatten().copied().collect()
+        let own = anomaly.ops.iter().filter_map(|event| deletes.get(&event.0)).flatten();
+        // An anomaly of one row depends on another only if that shows who has committed.
+        let matters = |(at, outcome): &&(usize, Outcome)| {
+            let (row, subject) = (table.all_ops()[*at].key, anomaly.evidence.subject.as_ref());
+            *outcome != Outcome::Ok || subject.is_none_or(|it| it.0 == table.key_json(row))
+        };
+        own.filter(matters).map(|it| it.0).collect()
     };
     let fewest = report.anomalies.iter().map(within).min_by_key(Vec::len).unwrap_or_default();
     fewest.into_iter().any(|at| {
@@ -46,9 +52,9 @@ fn may_vanish(table: &Table, report: &CheckerReport, check: Check<'_>, checks: &
     })
 }
 
-/// Returns the deletes that may have found no row, as positions in [`Table::all_ops`], by the
-/// event of their transaction.
-fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<usize>> {
+/// Returns the deletes that may have found no row, as positions in [`Table::all_ops`] with
+/// their outcomes, by the event of their transaction.
+fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<(usize, Outcome)>> {
     let not_failed = || table.ids().filter(|id| table.txn(*id).outcome != Outcome::Fail);
     // An initial row is there for its only delete.
     let (mut is_initial, mut counts) = (vec![false; table.keys()], vec![0_usize; table.keys()]);
@@ -60,7 +66,7 @@ fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<usize>> {
         is_initial[op.key.0 as usize] |= matches!(op.action, Action::Init(_));
         counts[op.key.0 as usize] += usize::from(op.action == Action::Delete);
     }
-    let mut deletes: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
+    let mut deletes: BTreeMap<u32, Vec<_>> = BTreeMap::new();
     for id in not_failed() {
         let (ops, start) = (table.ops(id), table.op_range(id).start);
         for (at, op) in ops.iter().enumerate().filter(|(_, op)| op.action == Action::Delete) {
@@ -69,7 +75,7 @@ fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<usize>> {
                 && !shows_row(table, ops, at, &writes)
                 && let Some(event) = table.event(id.0)
             {
-                deletes.entry(event).or_default().push(start + at);
+                deletes.entry(event).or_default().push((start + at, table.txn(id).outcome));
             }
         }
     }
