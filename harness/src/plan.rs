@@ -84,7 +84,7 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
-            startup: Duration::from_secs(20),
+            startup: Duration::from_secs(30),
             drain: Duration::from_secs(10),
             recovery: RECOVERY,
             check: Duration::from_mins(2),

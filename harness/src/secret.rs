@@ -42,7 +42,10 @@ pub fn hide(text: &str) -> String {
         shown.extend(text.get(at..range.start).map(|gap| format!("{gap}{MARK}")));
         at = range.end.max(at);
         let password = &text[range.clone()];
-        locked(&PASSWORDS).extend([password.to_owned(), decode(password)]);
+        // The escapes of TOML are those of JSON.
+        let parsed = serde_json::from_str(&format!("\"{password}\"")).ok();
+        locked(&PASSWORDS)
+            .extend([password.to_owned(), decode(password)].into_iter().chain(parsed));
     }
     shown.push_str(&text[at..]);
     locked(&HIDDEN).insert(shown.clone(), text.to_owned());
@@ -317,10 +320,9 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let ends = |c: char| c.is_whitespace() || stops.contains(c);
         let (value, length) = unquote(value, ends);
         let begin = text.len() - value.len();
-        at = begin + length;
-        found.push(begin..at);
-        // The quote may have closed a text of the shell, so that a flag follows.
-        at = if is_sql && value.starts_with(';') { begin } else { at };
+        found.push(begin..begin + length);
+        // A quote may have closed a text of the shell, so that another password follows.
+        at = if text[..begin].ends_with(['\'', '"']) { begin } else { begin + length };
     }
     found.retain(|range| {
         let password = &text[range.clone()];
@@ -379,6 +381,7 @@ mod tests {
             ("db --token \\\\\n a --token \\\r\n b", "db --token \\\\\n * --token \\\r\n *"),
             ("db --server.password a -db.token b", "db --server.password * -db.token *"),
             ("CREATE USER u PASSWORD ';a b'", "CREATE USER u PASSWORD '*'"),
+            ("grep 'token:' x; db --password 'a'", "grep 'token:'*'*'"),
             ("PASSWORD \\\n  'a'", "PASSWORD \\\n  '*'"),
             (r"sh -c 'db --password '\''a'\'", r"sh -c 'db --password '\''*'\'"),
             ("mysql://u:a@b?c@h/x?y=@ mysql://u:a@b/c;d@h", "mysql://u:*@h/x?y=@ mysql://u:*@h"),
@@ -439,6 +442,8 @@ mod tests {
         for form in [r#"ä&\"~7"#, r#"\u00e4&\"~7"#, r#"ä\u0026\"~7"#] {
             assert_eq!(mask(form), MARK);
         }
+        hide(r#"password = "~8\"a\\b""#);
+        assert_eq!(mask(r#"~8"a\b"#), MARK);
     }
 
     #[test]

@@ -143,10 +143,12 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
         return Ok(for_empty_history(requested).into());
     }
     let own = plan.and_then(|plan| registry::find(&plan.workload).ok());
-    let entry = own.filter(|entry| takes(entry, requested));
+    let levels = requested.models_of(Family::Transactions);
+    let is_of_transactions = levels.is_some() || !requested.anomalies.is_empty();
+    let entry = own.filter(|entry| is_of_transactions && takes(entry, requested));
     // Names such as `read-committed` have a second, stricter meaning with sessions. In a run, they
     // mean the same as in the promise of its target.
-    let levels = requested.models_of(Family::Transactions).filter(|_| entry.is_some());
+    let levels = levels.filter(|_| entry.is_some());
     if requested.is_models_alone()
         && let Some(request) = for_registers(history, requested)
         && levels.is_none_or(|levels| levels == request.claims.isolation)
@@ -158,7 +160,7 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
     if let Some(entry) = entry {
         return Ok(claims_at(entry, &options()?).into());
     }
-    if !requested.anomalies.is_empty() || requested.models_of(Family::Transactions).is_some() {
+    if is_of_transactions {
         if let Some(own) = own.filter(|own| has_levels(own)) {
             return Err(unfit_models(own.name, own.checks));
         }

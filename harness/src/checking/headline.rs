@@ -333,11 +333,13 @@ fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
     counts
 }
 
-/// Counts the anomalies of one type that are not in doubt. Two checkers may report the same ones.
+/// Counts the anomalies of one type that are not in doubt. Two checkers or models may report the
+/// same ones.
 fn count_certain<'a>(anomalies: impl Iterator<Item = &'a Anomaly>, kind: &str) -> usize {
     let mut own = anomalies.filter(|it| it.kind == kind && !it.evidence.doubted).peekable();
     let checker = own.peek().map(|first| &first.checker);
-    own.filter(|it| Some(&it.checker) == checker).count()
+    let own = own.filter(|it| Some(&it.checker) == checker);
+    own.map(|it| (&it.ops, &it.explanation)).collect::<BTreeSet<_>>().len()
 }
 
 /// Counts the violations besides those that were already `shown`, such as `at least 12 violations`.

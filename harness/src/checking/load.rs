@@ -25,7 +25,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 /// A history with its origin.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct LoadedHistory {
     /// The history.
     pub history: History,
@@ -103,9 +103,12 @@ pub fn load_path(path: &Path, format: Option<Format>) -> Result<LoadedHistory> {
     } else if !path.is_dir() {
         return load_file(path, format, None);
     } else if results::is_run(path) {
-        return load_run(&results::resolve(path));
+        let run = load_run(&results::resolve(path));
+        // The history of another tool is not as strict as that of a run.
+        let is_ours = run.is_ok() || path.join(file::PLAN).exists();
+        return if is_ours { run } else { load_file(&path.join(file::HISTORY), format, None) };
     } else if let Some(ParsedHistory { history, notes }) = read_folder(path)? {
-        return Ok(LoadedHistory { history, plan: None, folder: None, notes, missing: Vec::new() });
+        return Ok(LoadedHistory { history, notes, ..LoadedHistory::default() });
     } else if let Some(file) = jepsen_history(path) {
         return load_file(&file, format, None);
     } else if let Some(report) = first_report(path) {

@@ -40,9 +40,10 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let is_initial = |it: &&Anomaly| it.evidence.doubted && UNCAUSED.contains(&it.kind.as_str());
     let initial = verdict.anomalies.iter().filter(is_initial).map(|it| identity(history, it));
     let initial: Vec<_> = initial.filter(|_| !claims.guarantees.is_empty()).collect();
-    let mut smallest =
-        linearizable.unwrap_or_else(|| by_checks(history, request, verdict, &initial, &stop));
-    if declares_initial(verdict, &initial) {
+    let declares = declares_initial(history, request, verdict, &initial, &stop);
+    let mut smallest = linearizable
+        .unwrap_or_else(|| by_checks(history, request, verdict, (&initial, declares), &stop));
+    if declares {
         smallest.set_initial(smallest.initial().clone());
     }
     smallest.set_from_start();
@@ -51,19 +52,32 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
 
 /// Checks whether the smallest part says what the database held at first. In a part, any read can
 /// be the first. With the initial value, it still proves what it proves in the whole history.
-fn declares_initial(verdict: &Verdict, initial: &[Identity]) -> bool {
-    let is_uncaused = |it: &Anomaly| UNCAUSED.contains(&it.kind.as_str());
-    // With it, the changes that a watch reports before the first put would need their puts.
-    !verdict.checkers.contains_key(WATCH.name)
-        && (initial.is_empty() || verdict.anomalies.first().is_some_and(is_uncaused))
-}
-
-/// Shrinks a history by checking its parts. The `initial` anomalies alone do not make a part fail.
-fn by_checks(
+fn declares_initial(
     history: &History,
     request: &Request,
     verdict: &Verdict,
     initial: &[Identity],
+    stop: &(dyn Fn() -> bool + Sync),
+) -> bool {
+    let is_uncaused = |it: &Anomaly| UNCAUSED.contains(&it.kind.as_str());
+    // Some checkers of workloads report older values only once the initial one is declared.
+    let shows_no_more = || {
+        let kinds = run_checkers(&when_written(history), request, stop).anomaly_types;
+        kinds.iter().all(|kind| verdict.anomaly_types.contains(kind))
+    };
+    // With it, the changes that a watch reports before the first put would need their puts.
+    !verdict.checkers.contains_key(WATCH.name)
+        && (initial.is_empty() || verdict.anomalies.first().is_some_and(is_uncaused))
+        && (request.starts_empty || request.claims.guarantees.is_empty() || shows_no_more())
+}
+
+/// Shrinks a history by checking its parts. The `initial` anomalies alone do not make a part fail.
+/// Each part `declares` its initial value, or none does.
+fn by_checks(
+    history: &History,
+    request: &Request,
+    verdict: &Verdict,
+    (initial, declares): (&[Identity], bool),
     stop: &(dyn Fn() -> bool + Sync),
 ) -> History {
     let claims = &request.claims;
@@ -86,7 +100,7 @@ fn by_checks(
     // A bank without a transfer would be taken for a register when the part is checked again.
     let guessed = own_checker(&when_written(history));
     let guessed = guessed.filter(|it| request.source.is_some() || claims.guarantees.contains(it));
-    let written = if declares_initial(verdict, initial) { when_written } else { History::clone };
+    let written = if declares { when_written } else { History::clone };
     let fails = |part: &History| {
         let smaller = run_checkers(part, request, stop);
         let is_known = |kind: &String| verdict.anomaly_types.contains(kind);

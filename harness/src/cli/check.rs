@@ -14,6 +14,7 @@ use crate::terminal::{out, summary};
 use crate::text;
 use crate::{errln, outln};
 use anyhow::{Result, ensure};
+use clap::FromArgMatches;
 use quorate_checkers::checker::{self, Claims};
 use quorate_checkers::format;
 use quorate_checkers::history::History;
@@ -21,7 +22,7 @@ use quorate_checkers::linearizable;
 use quorate_checkers::linearizable::{Deadlines, Variant};
 use quorate_checkers::models::Model;
 use quorate_checkers::value::Value;
-use quorate_checkers::verdict::Verdict;
+use quorate_checkers::verdict::{Valid, Verdict};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -166,8 +167,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         let shrinking = Request { timeout: deadline.left(), ..request.clone() };
         match deadline.run(move || checking::minimize(history, &shrinking, verdict)) {
             Some(Some(small)) => {
-                let options = options_of(args, &small, &request.claims, verdict);
-                write_minimal(path, &small, history, &options, deadline)?;
+                let plan = loaded.plan.as_ref();
+                let options = options_of(args, plan, &small, &request.claims, verdict).join(" ");
+                write_minimal(path, small, loaded, options, deadline)?;
             }
             Some(None) => errln!("{} was not written: no violation was found", path.display()),
             None => write_text(path, None)?,
@@ -260,13 +262,25 @@ fn staleness(verdict: &Verdict) -> &str {
 
 /// Returns the options with which the smallest part of a history fails: those that were given,
 /// and what the whole history or its plan has shown.
-fn options_of(args: &Args, small: &History, claims: &Claims, verdict: &Verdict) -> Vec<String> {
+fn options_of(
+    args: &Args,
+    plan: Option<&Plan>,
+    small: &History,
+    claims: &Claims,
+    verdict: &Verdict,
+) -> Vec<String> {
     let given = &args.model_options;
+    let plan = plan.filter(|_| given.models.is_empty() && given.anomalies.is_empty());
     let has = |checker| claims.guarantees.contains(&checker);
     let own = [&checker::BANK, &checker::CAUSAL_REVERSE, &checker::G2, &checker::MONOTONIC];
     let others = [(&checker::METASTABLE, "storm"), (&checker::LOCK, "lock")];
     let own = own.map(|it| (it, it.name)).into_iter().chain(others).find(|it| has(it.0));
-    let workload = args.workload.as_deref().or(own.map(|it| it.1));
+    let planned = plan.map(|it| it.workload.as_str());
+    let workload = args.workload.as_deref().or(planned).or(own.map(|it| it.1));
+    // A weaker model of registers replaces the check of its workload.
+    let workload = workload.filter(|_| claims.registers.is_empty());
+    let levels = claims.transactions.iter().flat_map(|it| &it.models);
+    let promised = claims.registers.iter().chain(levels).filter(|_| plan.is_some());
     // A few operations may look like those of another type of object, or of the workload `set`.
     let looks_other = |it: &&str| *it == "set" || linearizable::guess(small) != claims.objects;
     let shown = if has(&checker::CAUSAL_REVERSE) && !claims.has_stale_reads {
@@ -280,10 +294,11 @@ fn options_of(args: &Args, small: &History, claims: &Claims, verdict: &Verdict) 
             .map(|it| it.name())
             .filter(|it| workload.is_none() && looks_other(it))
     };
-    let models =
-        given.models.iter().map(String::as_str).chain(shown.filter(|_| given.models.is_empty()));
+    let named = given.models.iter().map(String::as_str).chain(promised.map(|it| it.name()));
+    let mut models = Vec::from_iter(named);
+    models.extend(shown.filter(|_| models.is_empty()));
     let mut options = Vec::from_iter(workload.map(|it| format!("-w {it}")));
-    options.extend(models.map(|it| format!("--model {it}")));
+    options.extend(models.iter().map(|it| format!("--model {it}")));
     options.extend(given.anomalies.iter().map(|it| format!("--anomaly {it}")));
     options.extend(given.transaction_order.iter().map(|it| format!("--transaction-order {it}")));
     let rules = [
@@ -305,23 +320,38 @@ fn options_of(args: &Args, small: &History, claims: &Claims, verdict: &Verdict) 
     options
 }
 
+/// Returns the verdict that a history without a plan gets with these options.
+fn check_with(options: &str, history: History) -> Option<Valid> {
+    let words = ["check", "-"].into_iter().chain(options.split_whitespace());
+    let command = <Args as clap::Args>::augment_args(clap::Command::new("check"));
+    let args = Args::from_arg_matches(&command.try_get_matches_from(words).ok()?).ok()?;
+    let loaded = LoadedHistory { history, ..LoadedHistory::default() };
+    Some(loaded.check(&request(&args, &loaded).ok()?).valid)
+}
+
 /// Writes the smallest failing part of a history, and says with which `options` it fails.
 fn write_minimal(
     path: &Path,
-    small: &History,
-    history: &History,
-    options: &[String],
+    small: History,
+    loaded: &LoadedHistory,
+    options: String,
     deadline: checking::Deadline,
 ) -> Result<()> {
-    super::convert::write_as(path, small, format::Format::Jsonl)?;
-    let how = format!("{}{}", if options.is_empty() { "" } else { " with " }, options.join(" "));
-    let (kept, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
+    super::convert::write_as(path, &small, format::Format::Jsonl)?;
+    let (kept, all) = (small.events().len(), loaded.history.events().len());
+    let mut how = format!("{}{options}", if options.is_empty() { "" } else { " with " });
+    // Some claims of a plan, such as a share of answers, have no option.
+    let needs_plan = move || check_with(&options, small) != Some(Valid::False);
+    if loaded.plan.is_some() && deadline.run(needs_plan) == Some(true) {
+        " only against the plan of its run".clone_into(&mut how);
+    }
+    let events = text::count_plain(all, "event");
     if deadline.left().is_zero() {
-        errln!("the time limit ended the shrinking at {kept} of {all}; the history fails{how}");
-    } else if kept < history.events().len() {
-        errln!("shrunk to {kept} of {all}; the history still fails{how}");
+        errln!("the time limit ended the shrinking at {kept} of {events}; the history fails{how}");
+    } else if kept < all {
+        errln!("shrunk to {kept} of {events}; the history still fails{how}");
     } else {
-        errln!("nothing could be removed from {all}; the history fails{how}");
+        errln!("nothing could be removed from {events}; the history fails{how}");
     }
     Ok(())
 }

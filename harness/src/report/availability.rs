@@ -64,7 +64,8 @@ fn sentence(all: &Lane) -> String {
         return "No long period was found in which no node answered.".to_owned();
     };
     let (periods, total) = (text::count(all.gaps.len(), "period"), text::span(lengths().sum()));
-    format!("No node answered in {periods}, {total} in total, the longest {longest}.")
+    // The history may not show that a refusal was an answer.
+    format!("No operation succeeded in {periods}, {total} in total, the longest {longest}.")
 }
 
 fn drawing(frame: &Frame, lane: &Lane, y: f64) -> Markup {

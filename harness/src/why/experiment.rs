@@ -118,7 +118,7 @@ impl<'a> Experiment<'a> {
     fn continuation(&self, branch: Branch) -> Plan {
         let mut other = Plan { seed: branch.seed, ..self.whole.clone() };
         // The faults of a storm or a shrunk run were chosen. Random ones would only get in the way.
-        let are_chosen = other.scenario().is_some() || other.script.is_some();
+        let are_chosen = other.scenario().is_some() || other.script.is_some() || other.is_shrunk;
         other.draw_faults(&if are_chosen { Vec::new() } else { other.faults() });
         if nemesis::is_aimed_at_leaders(&self.whole.schedule) {
             nemesis::aim_at_leaders(&mut other.schedule);

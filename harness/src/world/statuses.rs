@@ -116,12 +116,12 @@ impl StatusSource {
     }
 
     /// Returns the node that is hit by faults aimed at the leader. Waits up to [`LEADER_MAX`] if
-    /// there is none, such as during an election. `running` are the members that are neither down
-    /// nor paused.
-    pub(super) async fn leader(&self, members: &[NodeId], running: &[NodeId]) -> Option<NodeId> {
+    /// there is none, such as during an election. Only the `running` nodes count, because the
+    /// log of one that is down or paused may still say that it leads.
+    pub(super) async fn leader(&self, running: &[NodeId]) -> Option<NodeId> {
         let until = Instant::now() + LEADER_MAX;
         loop {
-            let answers = self.query(members).await;
+            let answers = self.query(running).await;
             let mut leader = world::leader_or_coordinator(&answers);
             if leader.is_none() && (self.is_slow() || answers.is_empty()) {
                 let limit = if self.is_slow() { SLOW_RETRY_MAX } else { LEADER_MAX };

@@ -345,15 +345,24 @@ fn a_hunt_that_cannot_save_its_failure_prints_a_command_that_repeats_it() {
 }
 
 #[test]
-fn a_minimal_history_of_rows_names_the_options_with_which_it_fails() {
-    let bench = tempfile::tempdir().unwrap();
-    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
-    let sim = "sim raft-kv -w causal-reverse --bug stale-snapshot -t 200ms --nemesis none --seed 1 \
-               --target-opt isolation=snapshot";
-    expect(&run(sim), 1);
-    let said = String::from_utf8(run("check results/latest --minimal small.jsonl").stderr).unwrap();
-    let options = said.lines().find_map(|line| line.split_once("still fails with ")).unwrap().1;
-    expect(&run(&format!("check small.jsonl {options}")), 1);
+fn a_minimal_history_of_a_run_names_the_options_with_which_it_fails() {
+    let rows = "raft-kv -w causal-reverse --bug stale-snapshot -t 200ms --nemesis none \
+                --target-opt isolation=snapshot";
+    for (sim, expected) in [
+        (rows, "-w causal-reverse --model strict-serializable"),
+        ("eventual -w g-counter --bug counter-double-merge -t 2s -r 20", "-w g-counter"),
+        (
+            "raft-kv -w append --bug dirty-read -t 1s --target-opt isolation=read-committed",
+            "-w append --model read-committed",
+        ),
+    ] {
+        let bench = tempfile::tempdir().unwrap();
+        let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+        expect(&run(&format!("sim {sim} --seed 1")), 1);
+        let said = String::from_utf8(run("check results/latest --minimal small").stderr).unwrap();
+        assert!(said.contains(&format!("fails with {expected}\n")), "{said}");
+        expect(&run(&format!("check small {expected}")), 1);
+    }
 }
 
 #[test]

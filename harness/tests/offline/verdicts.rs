@@ -74,6 +74,16 @@ fn operations_may_have_many_steps() {
 }
 
 #[test]
+fn a_lock_may_have_more_waiters_than_a_search_can_hold() {
+    let event = |client: u32, kind, f| format!("{client} :{kind} :{f} nil\n");
+    let waiters = (0..1100).map(|client| event(client, "invoke", "acquire"));
+    let hold = [("ok", "acquire"), ("invoke", "release"), ("ok", "release")];
+    let holders = (0..1100).flat_map(|client| hold.map(|(kind, f)| event(client, kind, f)));
+    let file: String = waiters.chain(holders).collect();
+    assert!(wrong(&format!("valid: a herd\n{file}")).is_none());
+}
+
+#[test]
 fn a_sample_of_many_rows_shows_that_they_wrap_values() {
     let pair = |n: u32| format!("0 write - {n} ok {n}\n0 read - null ok {{\"v\":{n}}}");
     let file = (1..500).map(pair).collect::<Vec<_>>().join("\n");

@@ -168,7 +168,8 @@ fn external(
     let nodes =
         catalog::cluster_size(name, if has_names { None } else { args.size()? }, file.nodes)?;
     if remote.is_some() && nodes != file.nodes {
-        return Err(usage_error(format!("{argument} has {} nodes; remove --nodes", file.nodes)));
+        let size = crate::text::count(file.nodes.into(), "node");
+        return Err(usage_error(format!("{argument} has {size}; remove --nodes")));
     }
     if let Some(max) = file.max_nodes.filter(|max| nodes > *max) {
         let size = if max == 1 { "a single server".into() } else { format!("up to {max} nodes") };

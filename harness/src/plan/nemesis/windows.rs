@@ -139,7 +139,10 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
             // Healing is skipped if another action has ended the fault, such as the kill of a
             // paused node.
             FaultEvent::Ends(kind) if outcome != "indeterminate" => {
-                for at in open.extract_if(.., |at| windows[*at].kind == kind).collect::<Vec<_>>() {
+                // A restart concerns all nodes that are down, whichever fault stopped them.
+                let stops = |kind: &str| inactivity(kind).is_some_and(|it| !it.stays_alive);
+                let ends = |it: &Window| it.kind == kind || stops(&kind) && stops(&it.kind);
+                for at in open.extract_if(.., |at| ends(&windows[*at])).collect::<Vec<_>>() {
                     windows[at].end = event.time().0;
                 }
             }
@@ -300,6 +303,14 @@ mod tests {
     fn a_pause_ends_although_there_is_nothing_to_resume() {
         let history = history(&[("pause", "installed", "null"), ("resume", "skipped", "null")]);
         assert!(windows(&history)[0].end < end_of(&history));
+    }
+
+    #[test]
+    fn the_restart_after_a_kill_also_ends_a_power_cut() {
+        let events = ["kill", "power-off", "pause", "start"].map(|f| (f, "installed", "null"));
+        let history = history(&events);
+        let ended = windows(&history).into_iter().filter(|it| it.end < end_of(&history));
+        assert_eq!(ended.map(|it| it.kind).collect::<Vec<_>>(), ["kill", "power"]);
     }
 
     #[test]
