@@ -76,7 +76,8 @@ pub fn check(history: &History) -> CheckerReport {
         let last = final_phase::last_reads(finals, &group, phase);
         let is_left_out = phase.is_left_out(&group, reads.iter().map(|(op, _)| *op));
         let fits = |read: usize| possible.sums.has(reads[read].1);
-        let may_differ = last.values().all(|reads| reads.iter().copied().any(fits));
+        let may_fit = |reads: &Vec<usize>| reads.iter().copied().any(fits);
+        let may_differ = last.values().all(may_fit);
         for (node, read) in final_phase::final_reads(&last, |read| reads[read].1, fits) {
             totals.finals += 1;
             let (op, count) = &reads[read];
@@ -88,8 +89,9 @@ pub fn check(history: &History) -> CheckerReport {
                      returned a possible one; read all nodes once more"
                         .to_owned()
                 }),
+                None if last.values().any(|own| own.contains(&read) && may_fit(own)) => {}
                 None => {
-                    let explain = || format!("After healing, {}", explain());
+                    let explain = || format!("At the end, {}", explain());
                     let subject = (group.key, &possible.sums.excluding(*count));
                     findings.add_about("counter-wrong", subject, [*op], explain);
                 }
@@ -185,7 +187,7 @@ fn within_bounds(
         findings.add_about("counter-out-of-bounds", subject, [*op], || {
             let what = group.key.map_or_else(|| "the counter".to_owned(), key_text);
             let sums = match begun {
-                0 => "no add had started by then".to_owned(),
+                0 => format!("it was {low} at first, and no add had started by then"),
                 1 => format!("the one add that had started by then gives {low} or {high}"),
                 n => format!("the {n} adds that had started by then give {low} to {high}"),
             };

@@ -208,7 +208,7 @@ impl Recorder {
 
     /// Panics unless the recorded operations satisfy the object type or isolation level of this
     /// name, such as `stack`, `semaphore` or `snapshot-isolation`. `quorate list models` lists
-    /// all names.
+    /// them. The weaker models of registers need `quorate check`.
     #[track_caller]
     pub fn assert_model(&self, name: &str) {
         assert_holds(&self.history(), &ExpectedModel::named(name));

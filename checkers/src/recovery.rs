@@ -268,7 +268,9 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
         if first.tries == 1 { "try" } else { "tries" },
     );
     let ops = unanswered.iter().take(LISTED_MAX).map(|request| request.last).collect();
-    Some(Anomaly::of(CHECKER, "unavailable-after-heal", explanation, ops))
+    let mut anomaly = Anomaly::of(CHECKER, "unavailable-after-heal", explanation, ops);
+    anomaly.evidence.subject = Some((first.node.into(), serde_json::Value::Null));
+    Some(anomaly)
 }
 
 fn last_error<'a>(history: &'a History, request: &Request<'_>) -> Option<&'a str> {

@@ -85,17 +85,14 @@ pub trait Workload: Send {
 pub fn is_change(f: &str, value: &Value) -> bool {
     let names = "acquire add append broadcast cas enqueue generate inc insert place put request \
                  send transfer write";
-    has_writes(value) || has_step(value, &["delete"]) || names.split(' ').any(|name| name == f)
+    has_writes(value) || names.split(' ').any(|name| name == f)
 }
 
-/// Checks whether the value of an operation is a transaction with a step that stores a value.
+/// Checks whether the value of an operation is a transaction with a step that writes.
 pub fn has_writes(value: &Value) -> bool {
-    has_step(value, &["w", "append", "insert"])
-}
-
-fn has_step(value: &Value, names: &[&str]) -> bool {
     let steps = value.as_list().unwrap_or_default().iter();
-    steps.filter_map(|step| step.as_list()?.first()?.as_str()).any(|name| names.contains(&name))
+    let mut names = steps.filter_map(|step| step.as_list()?.first()?.as_str());
+    names.any(|name| matches!(name, "w" | "append" | "insert"))
 }
 
 /// Creates a workload from its two phases. Everything else is the default of [`Workload`].

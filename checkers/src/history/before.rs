@@ -58,7 +58,8 @@ impl History {
             return None;
         }
         if let Some(lists) = self.earlier_elements() {
-            self.after(&lists, "append")
+            // If nobody writes, an empty list may be the value of a row, too.
+            self.after(&lists, "append").or_else(|| self.after(&self.earlier_values()?, "w"))
         } else if let Some(values) = self.earlier_values() {
             self.after(&values, "w")
         } else if self.is_run() {

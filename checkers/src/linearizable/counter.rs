@@ -38,10 +38,16 @@ use std::collections::BinaryHeap;
 /// Checks one counter.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let mut calls = counter_calls(context)?;
-    let steps = Steps::of(&calls, None).or_else(|| Steps::of(&calls, Some(start(&calls)?)));
+    // Steps of one size need no search, and an initial value often has another.
+    let is_even = |steps: &Steps| steps.sizes.iter().all(|size| *size <= 1);
+    let from_start = || Steps::of(&calls, Some(start(&calls)?));
+    let steps = match Steps::of(&calls, None) {
+        Some(steps) if !is_even(&steps) => from_start().filter(is_even).or(Some(steps)),
+        steps => steps.or_else(from_start),
+    };
     let start = steps.as_ref().and_then(|steps| steps.start);
     let steps = steps.filter(|_| !context.must_search);
-    let shape = steps.as_ref().map(|it| (it.unit.signum(), it.sizes.iter().any(|size| *size > 1)));
+    let shape = steps.as_ref().map(|it| (it.unit.signum(), !is_even(it)));
     if let Some(steps) = steps
         && let unit = steps.unit
         && let Err(why) = steps.decide()

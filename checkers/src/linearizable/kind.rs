@@ -58,6 +58,12 @@ impl ModelKind {
         named().find(|(name, _)| *name == text).map(|(_, kind)| kind)
     }
 
+    /// Returns whether it holds items that are added and taken.
+    pub(crate) fn is_container(self) -> bool {
+        use ModelKind::{PriorityQueue, Queue, Stack, UnorderedQueue};
+        matches!(self, Queue | Stack | PriorityQueue | UnorderedQueue)
+    }
+
     /// Lists all accepted names.
     pub(crate) fn names() -> String {
         named().map(|(name, _)| name).collect::<Vec<_>>().join(", ")

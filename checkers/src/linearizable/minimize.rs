@@ -101,6 +101,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     smaller.shrink(observers);
     let has_sums = matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
     // Without its take, any item would seem to have been there; without an add, to be duplicated.
+    let needs_items = needs_items || kind.is_container() && repeats_items(&smaller.best, kind);
     // Without its acquire, any release would seem wrong.
     let is_release = is_lock && smaller.best.ops().last().is_some_and(|op| op.verb() == "release");
     if !has_sums && !needs_items && !is_release || smaller.anomaly.as_deref() == Some("lost-update")
@@ -339,14 +340,15 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         self.attempt(History::from_events(events).unwrap_or_default());
     }
 
-    /// Groups the operations, except those that are kept or may have taken an initial item. That
-    /// item would stay without them, and seem lost.
+    /// Groups the operations, except those that are kept, or may have taken an initial item or
+    /// added it again. Without them, that item would seem lost or duplicated.
     fn groups(&self, grouping: Grouping) -> Vec<Option<u32>> {
         let mut groups = grouping(&self.best, self.kind);
         let initial = BTreeSet::from_iter(filling(&self.best, self.kind).1);
         for op in self.best.ops() {
             let takes = !initial.is_empty() && takes(&op) && !observes(&op);
             if takes && op.output().is_none_or(|item| initial.contains(item))
+                || self.kind.is_container() && initial.contains(op.input())
                 || self.kept.contains(&original_index(op.invoke))
             {
                 groups[op.position] = None;
@@ -387,6 +389,12 @@ fn has_unnamed_causes(history: &History) -> bool {
     })
 }
 
+/// Returns whether an item is added twice, so that it is open which add a take belongs to.
+fn repeats_items(history: &History, kind: ModelKind) -> bool {
+    let mut items = BTreeSet::from_iter(filling(history, kind).1);
+    history.ops().any(|op| !observes(&op) && !takes(&op) && !items.insert(op.input()))
+}
+
 /// Groups operations by value.
 fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
     let (mut groups, mut holds) = (ValueGroups::default(), BTreeMap::new());
@@ -402,10 +410,7 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
                 Some(*holds.entry(op.process()).insert_entry(groups.fresh()).get())
             }
             ModelKind::Mutex | ModelKind::OwnedLock => holds.get(&op.process()).copied(),
-            ModelKind::Queue
-            | ModelKind::Stack
-            | ModelKind::PriorityQueue
-            | ModelKind::UnorderedQueue => {
+            _ if kind.is_container() => {
                 let item =
                     if takes(&op) || op.verb() == "peek" { op.output()? } else { op.input() };
                 (!item.is_null()).then(|| groups.member(item))
@@ -478,19 +483,10 @@ fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
     for found in last.iter().flat_map(|last| contents(last, kind, false)) {
         let own = sources.entry(found).or_default();
         let earliest = if only_grows { own.pop_front() } else { None };
-        for source in earliest.into_iter().chain(own.pop_back()) {
+        // Without an earlier write of its value, a stale read would seem to be fractured.
+        let count = if kind == ModelKind::MultiRegister { own.len() } else { 1 };
+        for source in earliest.into_iter().chain(own.drain(own.len().saturating_sub(count)..)) {
             groups[source] = None;
-        }
-    }
-    // Without its take, an item that is added again would seem to have stayed.
-    let mut added: BTreeMap<&Value, VecDeque<u32>> = BTreeMap::new();
-    for op in history.ops().filter(|op| !observes(op)) {
-        if let Some(item) = op.output().filter(|_| takes(&op)) {
-            let own = added.entry(item).or_default();
-            let add = if kind == ModelKind::Stack { own.pop_back() } else { own.pop_front() };
-            groups[op.position] = add;
-        } else {
-            added.entry(op.input()).or_default().push_back(op.position as u32);
         }
     }
     // Without its first removal, an initial element would seem lost.

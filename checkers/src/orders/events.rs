@@ -111,8 +111,8 @@ fn of_client(id: &str, op: OpView<'_>) -> Vec<OrderEvent> {
             (EventType::Ok, Some(stage)) => format!("{f}: it is {stage}"),
             (EventType::Ok, None) => format!("{f}: there is no such order"),
             (kind, _) => {
-                let error = complete.error().map(ToString::to_string);
-                format!("{f} ended with {kind}: {}", error.unwrap_or_default())
+                let error = complete.error().map(|error| format!(": {error}"));
+                format!("{f} ended with {kind}{}", error.unwrap_or_default())
             }
         };
         line(complete, EventKind::Response, what)

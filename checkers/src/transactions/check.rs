@@ -33,16 +33,12 @@ impl Workload {
         use Workload::{Append, ClosedPredicate, Register};
         let shows = |workloads: &[Workload]| parse::shows(history, workloads);
         // Rows can also be read and written by key, and their values may be lists.
-        let has_rows = shows(&[ClosedPredicate]);
-        let stores_lists = || {
-            history.may_have_step(&["w", "insert"], |_, value| value.as_list().is_some())
-                && !history.may_have_step(&["append"], |_, _| true)
-        };
-        if shows(&[Append]) && !(has_rows && stores_lists()) {
+        let has_rows = shows(&[ClosedPredicate]) || parse::has_initial_rows(history);
+        if shows(&[Append]) && !(has_rows && parse::stores_lists(history)) {
             let is_mixed = shows(&[Register, ClosedPredicate]);
             return if is_mixed { Err(MixedWorkloads) } else { Ok(Append) };
         }
-        Ok(if has_rows || parse::has_initial_rows(history) { ClosedPredicate } else { Register })
+        Ok(if has_rows { ClosedPredicate } else { Register })
     }
 }
 

@@ -194,6 +194,18 @@ pub(super) fn has_initial_rows(history: &History) -> bool {
     history.names().contains("init") && history.ops().any(|op| is_init(&op))
 }
 
+/// Returns whether an `init` or a transaction stores a whole list, and none appends to one.
+pub(super) fn stores_lists(history: &History) -> bool {
+    let steps = history.ops().filter_map(|op| steps(&op)).flatten().filter_map(Value::as_list);
+    let values = |names: &'static [&str]| {
+        let is_named = |f: &Value| f.as_str().is_some_and(|f| names.contains(&f));
+        steps.clone().filter(move |it| it.first().is_some_and(is_named)).filter_map(|it| it.get(2))
+    };
+    let rows = history.ops().filter(is_init).filter_map(|op| op.input().as_map()).flatten();
+    let mut stored = rows.map(|it| &it.1).chain(values(&["w", "insert"]));
+    stored.any(|it| it.as_list().is_some()) && values(&["append"]).next().is_none()
+}
+
 fn is_init(op: &OpView<'_>) -> bool {
     op.f().as_str() == "init" && op.input().as_map().is_some()
 }

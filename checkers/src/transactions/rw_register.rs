@@ -1,7 +1,7 @@
 //! Infers dependencies between transactions on registers. Each write replaces the previous
-//! version, and no value is written to a key twice.
+//! version.
 //!
-//! A value identifies its writer, so `wr` edges are certain. Reads do not show which version
+//! A unique value identifies its writer, so `wr` edges are certain. Reads do not show which version
 //! replaced which. That is inferred by rules that the database is assumed to follow
 //! ([`KeyRules`]), and by one that always holds: the initial version precedes all others. If
 //! version `u` precedes `v`, the writer of `u` precedes the writer of `v` (`ww`), and so do all

@@ -62,8 +62,6 @@ enum Stage {
     Readers,
 }
 
-const NO_LEASE: &str = "succeeded with a lease that did not exist.";
-
 /// An anomaly: its type, its operations and its explanation.
 type Failure<'a> = (&'static str, Vec<OpView<'a>>, String);
 
@@ -93,7 +91,7 @@ pub(super) fn check<'a>(
         (Some(true), _) => {}
         (Some(false), Some(((revision, _), (kind, ops, explanation)))) => {
             // A smaller history must not fail only because it lacks a grant.
-            let subject = [Value::Int(revision), explanation.ends_with(NO_LEASE).into()].into();
+            let subject = [Value::Int(revision), replay.store.lacks_grant.into()].into();
             findings.add_about(kind, (None, &subject), ops, || explanation);
         }
         (_, furthest) => findings.undecided(|| {
@@ -378,7 +376,8 @@ impl<'a> Replay<'_, '_, 'a> {
         let (Action::Txn(txn), Some(answer), Some((is_else, results))) =
             (&request.action, request.answer, found)
         else {
-            let why = format!("The {} {NO_LEASE}", name(&request.op));
+            let why =
+                format!("The {} succeeded with a lease that did not exist.", name(&request.op));
             return ("wrong-result", vec![request.op], why);
         };
         let right = Answer { is_else, results: &results, ..answer };

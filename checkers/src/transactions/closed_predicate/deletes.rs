@@ -8,7 +8,7 @@
 use super::{Predicate, predicate_of};
 use crate::transactions::table::{Action, KeyId, MicroOp, Outcome, Table, ValueId};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of further checks. After that, the violation remains in doubt.
 const CHECKS_MAX: usize = 16;
@@ -24,10 +24,17 @@ pub(in crate::transactions) fn may_rest_on_deletes(
     report: &CheckerReport,
     check: Check<'_>,
 ) -> bool {
-    may_vanish(table, report, check, &mut 0)
+    may_vanish(table, report, check, &BTreeSet::new(), &mut BTreeSet::new())
 }
 
-fn may_vanish(table: &Table, report: &CheckerReport, check: Check<'_>, checks: &mut usize) -> bool {
+/// The deletes at the positions `reads` are reads already. No such set is `tried` twice.
+fn may_vanish(
+    table: &Table,
+    report: &CheckerReport,
+    check: Check<'_>,
+    reads: &BTreeSet<usize>,
+    tried: &mut BTreeSet<BTreeSet<usize>>,
+) -> bool {
     if report.valid != Valid::False {
         return true;
     }
@@ -43,12 +50,14 @@ fn may_vanish(table: &Table, report: &CheckerReport, check: Check<'_>, checks: &
     };
     let fewest = report.anomalies.iter().map(within).min_by_key(Vec::len).unwrap_or_default();
     fewest.into_iter().any(|at| {
-        *checks += 1;
-        if *checks > CHECKS_MAX {
+        let reads = reads | &BTreeSet::from([at]);
+        if !tried.insert(reads.clone()) {
+            return false;
+        } else if tried.len() > CHECKS_MAX {
             return true;
         }
         let changed = table.with_action(at, Action::Read(ValueId::NIL));
-        may_vanish(&changed, &check(&changed), check, checks)
+        may_vanish(&changed, &check(&changed), check, &reads, tried)
     })
 }
 
