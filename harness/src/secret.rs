@@ -266,8 +266,11 @@ fn unquote(value: &str, ends: impl Fn(char) -> bool) -> (&str, usize) {
     };
     let last = last.filter(|_| value.starts_with(['"', '\'']));
     // Three equal quotes begin a text in TOML.
-    let is_long = value.starts_with("\"\"\"") || value.starts_with("'''");
-    let value = &value[if is_long { 3 } else { usize::from(last.is_some()) }..];
+    if let Some(quotes) = ["\"\"\"", "'''"].into_iter().find(|it| value.starts_with(it)) {
+        let value = value[3..].trim_start_matches(['\r', '\n']);
+        return (value, value.find(quotes).unwrap_or(value.len()));
+    }
+    let value = &value[usize::from(last.is_some())..];
     let mut is_escaped = false;
     let length = value.find(|c: char| {
         let is_end = !is_escaped && last.map_or_else(|| ends(c), |last| c == last);
@@ -381,6 +384,7 @@ mod tests {
             ("db --token \\\\\n a --token \\\r\n b", "db --token \\\\\n * --token \\\r\n *"),
             ("db --server.password a -db.token b", "db --server.password * -db.token *"),
             ("CREATE USER u PASSWORD ';a b'", "CREATE USER u PASSWORD '*'"),
+            ("password = '''it's'''", "password = '''*'''"),
             ("grep 'token:' x; db --password 'a'", "grep 'token:'*'*'"),
             ("PASSWORD \\\n  'a'", "PASSWORD \\\n  '*'"),
             (r"sh -c 'db --password '\''a'\'", r"sh -c 'db --password '\''*'\'"),

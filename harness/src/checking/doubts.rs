@@ -434,7 +434,9 @@ fn earlier_writes(history: &History, claims: &Claims) -> Option<(History, String
         return Some((assumed, why));
     }
     let mut steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
-    let has_rows = Workload::guess(history) == Ok(Workload::ClosedPredicate);
+    let named = claims.transactions.as_ref().and_then(|it| it.workload);
+    let has_rows =
+        named.or_else(|| Workload::guess(history).ok()) == Some(Workload::ClosedPredicate);
     if steps
         .any(|(f, _, it)| (matches!(f, "w" | "write") || has_rows && f == "insert") && *it == value)
     {

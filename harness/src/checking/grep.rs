@@ -17,7 +17,7 @@ pub(super) struct Selection {
 
 /// Returns the lines of the history in the output of `grep`, or `None` if a text has no marks.
 pub(super) fn selection(text: &str) -> Option<Selection> {
-    let text = &without_colours(text);
+    let (length, text) = (text.len(), &without_colours(text));
     let lines = || text.lines().filter(|line| *line != SEPARATOR && !line.is_empty());
     // Lines that matched show where the name of a file ends, even if it has digits and dashes.
     let name = |line| Some(mark(line).strip_suffix(':')?.rsplit_once(':')?.0);
@@ -56,7 +56,7 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
         }
         rest.push_str(&line[mark.len()..]);
     }
-    (has_marks || has_gaps).then_some(Selection { text: rest, has_gaps })
+    (has_marks || has_gaps || text.len() < length).then_some(Selection { text: rest, has_gaps })
 }
 
 /// Removes the escape sequences of `--color`, each of which is a colour and then `ESC [ K`.

@@ -4,7 +4,9 @@ use super::doubts::{Remaining, UNCAUSED, is_excerpt, reorder};
 use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
 use quorate_checkers::ambiguity::accesses;
-use quorate_checkers::checker::{self, BANK, Case, Claims, ORDERS, TIMESTAMPS, WATCH};
+use quorate_checkers::checker::{
+    self, BANK, COUNTER, Case, Claims, MONOTONIC, ORDERS, TIMESTAMPS, WATCH,
+};
 use quorate_checkers::history::{EventType, History, OpIndex, OpView};
 use quorate_checkers::transactions::request;
 use quorate_checkers::value::Value;
@@ -93,9 +95,11 @@ fn by_checks(
     };
     let known: Vec<_> = verdict.anomalies.iter().map(|it| identity(history, it)).collect();
     // Likewise, any element of a list is garbage without its append, and a snapshot is
-    // stale without the last write of a value that repeats.
+    // stale without the last write of a value that repeats. A slow node is down without its answer.
     let needs_identity = |it: &&Anomaly| {
-        is_of_workload(it) || it.kind == "garbage-read" || it.checker == TIMESTAMPS.name
+        is_of_workload(it)
+            || matches!(it.kind.as_str(), "garbage-read" | "unavailable-after-heal")
+            || it.checker == TIMESTAMPS.name
     };
     // A bank without a transfer would be taken for a register when the part is checked again.
     let guessed = own_checker(&when_written(history));
@@ -276,14 +280,17 @@ fn writers<'a>(history: &'a History, part: &'a History) -> BTreeMap<KeyedValue<'
     counts
 }
 
-/// The type of an anomaly, and its subject or else the original indices of its events.
+/// The type of an anomaly, its subject, and the original indices of its events if they matter.
 type Identity = (String, Option<(Json, Json)>, Vec<i64>);
 
 /// Returns what identifies an anomaly in every part of a history that shows it.
 fn identity(history: &History, anomaly: &Anomaly) -> Identity {
     let order = anomaly.evidence.order.as_ref().map(|it| (it.order.as_str().into(), Json::Null));
     let subject = anomaly.evidence.subject.clone().or(order);
-    let indices = anomaly.ops.iter().filter(|_| subject.is_none()).map(|index| {
+    // Other reads may have returned the same sum, and rightly so.
+    let needs_events =
+        subject.is_none() || [COUNTER.name, MONOTONIC.name].contains(&&*anomaly.checker);
+    let indices = anomaly.ops.iter().filter(|_| needs_events).map(|index| {
         let event = history.events().get(index.0 as usize);
         event.and_then(|it| it.field("original-index")?.as_int()).unwrap_or(i64::from(index.0))
     });

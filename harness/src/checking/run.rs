@@ -28,10 +28,10 @@ pub(super) static RUN: Checker = Checker {
 
 /// Returns why a run tested less than it planned, if it did.
 fn incomplete(case: &Case<'_>) -> Option<String> {
-    let needs_faults = case.claims.needs_faults?;
     if let Some(why) = final_phase::unfinished(case.history) {
         return Some(why);
     }
+    let needs_faults = case.claims.needs_faults?;
     if final_phase::nemesis_events(case.history, final_phase::FINAL_PHASE).next().is_none() {
         return Some("the run was cut short: the final phase is missing".to_owned());
     }
@@ -89,7 +89,9 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     let last = changes().last()?;
     let successes = changes().filter(|op| op.outcome == EventType::Ok);
     let changed = successes.filter_map(|op| Some(op.complete?.time())).max();
-    if changed >= Some(healed.time()) {
+    // A workload may have run out of changes: the client of the last one was free, but got none.
+    let is_exhausted = last.invoke.index < healed.index && last.outcome == EventType::Fail;
+    if is_exhausted || changed >= Some(healed.time()) {
         return None;
     }
     let since = changed.map(|time| format!(" after {:.1} s", time.0 as f64 / 1e9));
@@ -203,6 +205,19 @@ mod tests {
             events.extend(vec![op("acquire", "2", Some("fail")); 20]);
             events.push(op("acquire", "3", Some(last)));
             assert_eq!(stuck_locks(&history(&events)).is_none(), last == "ok");
+        }
+    }
+
+    #[test]
+    fn a_load_stalls_only_if_it_has_changes_left() {
+        for last in ["write", "read"] {
+            let events = [
+                op("write", "1", Some("fail")),
+                phase(final_phase::LOAD_CONTINUED),
+                op(last, "2", Some("fail")),
+                phase(final_phase::FINAL_PHASE),
+            ];
+            assert_eq!(stalled_changes(&history(&events)).is_some(), last == "write");
         }
     }
 

@@ -295,7 +295,7 @@ fn options_of(
             .filter(|it| workload.is_none() && looks_other(it))
     };
     let named = given.models.iter().map(String::as_str).chain(promised.map(|it| it.name()));
-    let mut models = Vec::from_iter(named);
+    let mut models = named.collect::<Vec<_>>();
     models.extend(shown.filter(|_| models.is_empty()));
     let mut options = Vec::from_iter(workload.map(|it| format!("-w {it}")));
     options.extend(models.iter().map(|it| format!("--model {it}")));

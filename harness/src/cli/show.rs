@@ -124,7 +124,8 @@ fn pick<'a>(args: &Args, history: &'a History) -> Result<(Vec<EventView<'a>>, bo
         .filter(|event| args.process.as_ref().is_none_or(|p| event.process().to_string() == *p))
         .filter(|event| args.f.as_ref().is_none_or(|f| event.f().as_str() == f))
         .filter(|event| args.kind.as_ref().is_none_or(|kind| event.kind().name() == kind));
-    Ok((events.collect(), foreign.is_none()))
+    // The book and the audits of orders concern other keys than their own.
+    Ok((events.collect(), foreign.is_none() && !quorate_checkers::orders::fits(history)))
 }
 
 /// Returns the key of an event. A completion need not repeat that of its invocation.

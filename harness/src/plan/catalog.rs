@@ -85,6 +85,8 @@ pub fn target_choice(
         let url = secret::hide(&with_query(argument, std::mem::take(options)));
         let text = format!("client = {}\n", serde_json::Value::from(url.as_str()));
         let file = TargetFile::parse(&text, Path::new(&url)).map_err(usage_error_from)?;
+        let why = "a URL must begin with a scheme such as postgres://; see `quorate list targets`";
+        anyhow::ensure!(file.client_url().is_some(), usage_error(format!("{url}: {why}")));
         let name = url.split('?').next().unwrap_or(&url).replace(secret::MARK, "");
         return external(url, &name, file, text);
     }

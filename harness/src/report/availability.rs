@@ -65,7 +65,7 @@ fn sentence(all: &Lane) -> String {
     };
     let (periods, total) = (text::count(all.gaps.len(), "period"), text::span(lengths().sum()));
     // The history may not show that a refusal was an answer.
-    format!("No operation succeeded in {periods}, {total} in total, the longest {longest}.")
+    format!("No answer was recognized in {periods}, {total} in total, the longest {longest}.")
 }
 
 fn drawing(frame: &Frame, lane: &Lane, y: f64) -> Markup {

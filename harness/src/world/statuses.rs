@@ -69,7 +69,9 @@ impl StatusSource {
                 "no node reports that it is the leader; if none can, add `leader` to the target \
                  file (an HTTP service can answer `GET /status` instead)"
             }
-            StatusSource::Commands(_) => "the command `leader` failed or timed out on every node",
+            StatusSource::Commands(_) => {
+                "the command `leader` failed or timed out on every running node"
+            }
             _ => "no node reports that it is the leader",
         }
     }
@@ -85,6 +87,7 @@ impl StatusSource {
                 }
                 Some(status)
             }
+            StatusSource::Commands(deployment) if deployment.is_down(node) => None,
             StatusSource::Commands(deployment) => deployment.status(node).await,
             StatusSource::Unavailable => None,
         }

@@ -204,7 +204,7 @@ fn a_held_lock_is_an_answer_but_an_error_as_a_result_is_none() {
             format!("{{{op},\"type\":\"invoke\"}}\n{{{op},{end}}}\n")
         });
         let history = jsonl::read(events.collect::<String>().as_bytes(), "lock").unwrap();
-        page(&history, &Verdict::merge([])).contains("No operation succeeded in")
+        page(&history, &Verdict::merge([])).contains("No answer was recognized in")
     };
     assert!(has_gap(r#""type":"fail","error":["unavailable","no leader"]"#));
     assert!(!has_gap(r#""type":"fail","error":["held","by another"]"#));

@@ -74,6 +74,14 @@ fn operations_may_have_many_steps() {
 }
 
 #[test]
+fn the_colours_of_grep_hide_no_event() {
+    let ops = ["0 :invoke :write 1", "0 :ok :write 1", "1 :invoke :read nil", "1 :ok :read nil"];
+    let log = ops.map(|op| format!("INFO  jepsen.util - {op}\n")).concat();
+    let coloured = log.replace("- 1", "\x1b[01;31m\x1b[K- 1\x1b[m\x1b[K");
+    assert!(wrong(&format!("invalid: a stale read\n{coloured}")).is_none());
+}
+
+#[test]
 fn a_lock_may_have_more_waiters_than_a_search_can_hold() {
     let event = |client: u32, kind, f| format!("{client} :{kind} :{f} nil\n");
     let waiters = (0..1100).map(|client| event(client, "invoke", "acquire"));
@@ -81,6 +89,14 @@ fn a_lock_may_have_more_waiters_than_a_search_can_hold() {
     let holders = (0..1100).flat_map(|client| hold.map(|(kind, f)| event(client, kind, f)));
     let file: String = waiters.chain(holders).collect();
     assert!(wrong(&format!("valid: a herd\n{file}")).is_none());
+}
+
+#[test]
+fn an_initial_value_does_not_send_a_counter_into_the_search() {
+    let adds = |kind| (0..1100).map(move |client| format!("{client} :{kind} :add 1\n"));
+    let file: String = adds("invoke").chain(adds("ok")).collect();
+    let read = "0 :invoke :read nil\n0 :ok :read 1105";
+    assert!(wrong(&format!("valid --initial 5: a herd\n{file}{read}")).is_none());
 }
 
 #[test]

@@ -71,6 +71,13 @@ pub(crate) fn inactivity(kind: &str) -> Option<Inactivity> {
     FaultKind::ALL.iter().find(|known| known.name() == kind)?.inactivity()
 }
 
+/// Checks whether, in a run, the end of a fault also ends an `other` one. A restart concerns all
+/// nodes that are down, whichever fault stopped them.
+fn ends_too(kind: &str, other: &str) -> bool {
+    let stops = |kind| inactivity(kind).is_some_and(|it| !it.stays_alive);
+    kind == other || stops(kind) && stops(other)
+}
+
 /// The field with the number of messages that a network fault lost, delayed, duplicated or
 /// changed. It is in the event that ends the fault.
 pub(crate) const MESSAGES: &str = "messages";
@@ -113,7 +120,8 @@ pub(crate) fn actions(
 
 /// Returns all faults that were, or may have been, active, ordered by their beginning.
 pub(crate) fn windows(history: &History) -> Vec<Window> {
-    if !history.is_run() && history.nemesis().all(|event| outcome(event).is_none()) {
+    let is_run = history.is_run();
+    if !is_run && history.nemesis().all(|event| outcome(event).is_none()) {
         return without_outcomes(history);
     }
     let last = end_of(history);
@@ -139,9 +147,7 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
             // Healing is skipped if another action has ended the fault, such as the kill of a
             // paused node.
             FaultEvent::Ends(kind) if outcome != "indeterminate" => {
-                // A restart concerns all nodes that are down, whichever fault stopped them.
-                let stops = |kind: &str| inactivity(kind).is_some_and(|it| !it.stays_alive);
-                let ends = |it: &Window| it.kind == kind || stops(&kind) && stops(&it.kind);
+                let ends = |it: &Window| it.kind == kind || is_run && ends_too(&kind, &it.kind);
                 for at in open.extract_if(.., |at| ends(&windows[*at])).collect::<Vec<_>>() {
                     windows[at].end = event.time().0;
                 }
@@ -205,7 +211,9 @@ impl ActiveFaults {
             (FaultEvent::Begins(kind), Some(outcome)) if outcome != "skipped" => {
                 self.0.insert(kind);
             }
-            (FaultEvent::Ends(kind), Some("installed" | "skipped")) => _ = self.0.remove(&kind),
+            (FaultEvent::Ends(kind), Some("installed" | "skipped")) => {
+                self.0.retain(|it| !ends_too(&kind, it));
+            }
             _ => {}
         }
     }
@@ -307,8 +315,8 @@ mod tests {
 
     #[test]
     fn the_restart_after_a_kill_also_ends_a_power_cut() {
-        let events = ["kill", "power-off", "pause", "start"].map(|f| (f, "installed", "null"));
-        let history = history(&events);
+        let events = ["main-phase", "kill", "power-off", "pause", "start"];
+        let history = history(&events.map(|f| (f, "installed", "null")));
         let ended = windows(&history).into_iter().filter(|it| it.end < end_of(&history));
         assert_eq!(ended.map(|it| it.kind).collect::<Vec<_>>(), ["kill", "power"]);
     }

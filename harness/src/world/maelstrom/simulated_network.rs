@@ -256,12 +256,19 @@ impl SimulatedNetwork {
             number
         };
         if let Ok(Ok(answer)) = timeout(limit, answer).await {
-            // Only the text of an error: masking a result could change the verdict.
-            let mask = |(name, value): &(Value, Value)| match (name.as_str(), value.as_str()) {
-                (Some("text"), Some(text)) => (name.clone(), Value::str(secret::mask(text))),
-                _ => (name.clone(), value.clone()),
+            // Only the texts of an error: masking a result could change the verdict.
+            let answer = answer?;
+            let is_error = answer.get("type").and_then(Value::as_str) == Some("error");
+            let mask = |(name, value): &(Value, Value)| {
+                let text = value
+                    .as_str()
+                    .filter(|it| is_error && *it != "error" || *name == "text".into());
+                (
+                    name.clone(),
+                    text.map_or_else(|| value.clone(), |it| Value::str(secret::mask(it))),
+                )
             };
-            return Ok(Value::Map(answer?.as_map().unwrap_or_default().iter().map(mask).collect()));
+            return Ok(Value::Map(answer.as_map().unwrap_or_default().iter().map(mask).collect()));
         }
         let mut state = self.lock();
         state.requests.entry(client).and_modify(|request| request.reply = None);

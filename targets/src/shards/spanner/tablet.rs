@@ -123,7 +123,8 @@ pub(super) struct Prepared {
 pub struct Tablet {
     /// The values; timestamps take the place of log indices.
     store: Store,
-    /// Replaced values. Snapshots omit them, so a replica that loads one serves no old reads.
+    /// Replaced values. Snapshots omit them, so a replica that loads one serves no old reads. The
+    /// simulator copies snapshots without serializing them, so they keep these fields there.
     #[serde(skip)]
     versions: UndoLog,
     /// The oldest time whose versions this node needs for a read. Not replicated.
