@@ -269,7 +269,8 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
     );
     let ops = unanswered.iter().take(LISTED_MAX).map(|request| request.last).collect();
     let mut anomaly = Anomaly::of(CHECKER, "unavailable-after-heal", explanation, ops);
-    anomaly.evidence.subject = Some((first.node.into(), serde_json::Value::Null));
+    let request = history.op_at(first.last).map(|op| op.key().unwrap_or(op.input()));
+    anomaly.evidence.subject = Some((first.node.into(), request.into()));
     Some(anomaly)
 }
 

@@ -44,8 +44,10 @@ pub fn hide(text: &str) -> String {
         let password = &text[range.clone()];
         // The escapes of TOML are those of JSON.
         let parsed = serde_json::from_str(&format!("\"{password}\"")).ok();
-        locked(&PASSWORDS)
-            .extend([password.to_owned(), decode(password)].into_iter().chain(parsed));
+        // A shell or a parser may end the password earlier, or remove the space around it.
+        let bare = password.trim_start_matches('\\').trim().split([')', '|', '<', '>', '}']).next();
+        let forms = [password.to_owned(), decode(password)].into_iter().chain(parsed);
+        locked(&PASSWORDS).extend(forms.chain(bare.map(str::to_owned)));
     }
     shown.push_str(&text[at..]);
     locked(&HIDDEN).insert(shown.clone(), text.to_owned());
@@ -325,7 +327,7 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let begin = text.len() - value.len();
         found.push(begin..begin + length);
         // A quote may have closed a text of the shell, so that another password follows.
-        at = if text[..begin].ends_with(['\'', '"']) { begin } else { begin + length };
+        at = if text[..begin].trim_end().ends_with(['\'', '"']) { begin } else { begin + length };
     }
     found.retain(|range| {
         let password = &text[range.clone()];
@@ -448,6 +450,8 @@ mod tests {
         }
         hide(r#"password = "~8\"a\\b""#);
         assert_eq!(mask(r#"~8"a\b"#), MARK);
+        hide("x=$(db --password=~9abc)");
+        assert_eq!(mask("~9abc"), MARK);
     }
 
     #[test]

@@ -131,9 +131,10 @@ fn complete(
     let Outcome::Answered(api::Response::Txn(response)) = outcome else {
         return unanswered(invocation, uncertain, outcome);
     };
+    let step: fn(&MicroOp) -> (Kind, &str) = |op| (op.0, &op.1);
     match response {
         Response::Committed { ops: done } | Response::CommittedAt { ops: done, .. }
-            if done.len() == ops.len() =>
+            if done.iter().map(step).eq(ops.iter().map(step)) =>
         {
             ok(result(done))
         }

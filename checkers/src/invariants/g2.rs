@@ -75,26 +75,11 @@ pub fn check(history: &History) -> CheckerReport {
             });
         }
     }
-    report_rows(history, &unexplained, &mut findings);
+    if let Some((_, row)) = unexplained.first() {
+        findings.undecided(|| format!("row {row} was read, but no insert into its group added it"));
+    }
     findings.detail("groups", groups.len());
     findings.report(inserted, "no insertion succeeded for certain")
-}
-
-/// Reports rows that were read, although no insert can have added them. They may be older than the
-/// history, or have another form than their inserts.
-fn report_rows(history: &History, rows: &BTreeSet<(Group<'_>, &Value)>, findings: &mut Findings) {
-    let Some((_, row)) = rows.first() else { return };
-    findings.undecided(|| format!("row {row} was read, but no insert into its group added it"));
-    let was_empty = history.has_known_start() && !has_rows(history.initial());
-    let failed = history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome == Fail);
-    for op in failed.filter(|op| was_empty && rows.contains(&(op.key(), op.input()))) {
-        let has_row = |rows: &Value| rows.as_items().is_some_and(|it| it.contains(op.input()));
-        let reads = results(history.ops(), "read").filter(|it| it.0.key() == op.key());
-        let read = reads.filter(|it| has_row(it.1)).map(|it| it.0).take(1);
-        findings.add("unexpected-row", [op].into_iter().chain(read), || {
-            format!("Row {} was read, although {} failed.", op.input(), describe(&op))
-        });
-    }
 }
 
 /// Returns whether all inserts return a row of their group, which they may have found there. If

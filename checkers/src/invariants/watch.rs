@@ -311,7 +311,10 @@ impl<'a> Store<'a> {
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
-            let is_whole = !self.has_parts || matches!(put.input().as_list(), Some([_]));
+            // The deletion of a missing key is no change.
+            let deletes = pairs(put.input()).unwrap_or_default().iter().any(|it| it.1.is_null());
+            let is_whole =
+                !self.has_parts && !deletes || matches!(put.input().as_list(), Some([_]));
             if is_whole && crashed.iter().all(|it| it.input() == put.input()) {
                 // Only this put or its retry made the change, so the other changes are known too.
                 self.puts.insert(revision, put);

@@ -42,7 +42,9 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     let is_even = |steps: &Steps| steps.sizes.iter().all(|size| *size <= 1);
     let from_start = || Steps::of(&calls, Some(start(&calls)?));
     let steps = match Steps::of(&calls, None) {
-        Some(steps) if !is_even(&steps) => from_start().filter(is_even).or(Some(steps)),
+        Some(steps) if !is_even(&steps) => {
+            from_start().filter(|it| is_even(it) && it.impossible.is_none()).or(Some(steps))
+        }
         steps => steps.or_else(from_start),
     };
     let start = steps.as_ref().and_then(|steps| steps.start);

@@ -66,10 +66,8 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
         return None;
     }
     let mut smaller = Minimizer::new(original(history), kind, options, CHECKS_MAX, &report);
-    let first = report.anomalies.first();
     let named = smaller.named(&report);
-    let culprit = first.and_then(|anomaly| anomaly.ops.first().copied());
-    if let Some(op) = culprit.and_then(|index| history.op_at(index)) {
+    if let Some(op) = report.anomalies.first().and_then(|it| history.op_at(*it.ops.first()?)) {
         smaller.attempt(smaller.best.part(|other| other.key() == op.key(), |_| false));
     }
     // Its parts would otherwise be excerpts, in which an initial 0 is in doubt.
@@ -99,13 +97,11 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     smaller.keep_evidence(&named);
     smaller.shrink(clusters);
     smaller.shrink(observers);
-    let has_sums = matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
-    // Without its take, any item would seem to have been there; without an add, to be duplicated.
-    let needs_items = needs_items || kind.is_container() && repeats_items(&smaller.best, kind);
-    // Without its acquire, any release would seem wrong.
-    let is_release = is_lock && smaller.best.ops().last().is_some_and(|op| op.verb() == "release");
-    if !has_sums && !needs_items && !is_release || smaller.anomaly.as_deref() == Some("lost-update")
-    {
+    if kind.is_container() && filling(history, kind).1.is_empty() {
+        smaller.shrink(periods);
+    }
+    let is_divisible = !needs_items && !needs_changes(&smaller.best, kind);
+    if is_divisible || smaller.anomaly.as_deref() == Some("lost-update") {
         smaller.shrink(singles);
         smaller.shrink(empty_writes);
     }
@@ -116,6 +112,19 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
         smaller.best.set_initial(initial_value(history, smaller.best.ops()));
     }
     Some(smaller.best)
+}
+
+/// Returns whether removing a single change may make a history fail for another reason.
+fn needs_changes(history: &History, kind: ModelKind) -> bool {
+    match kind {
+        ModelKind::Counter | ModelKind::Semaphore => true,
+        // Without its acquire, any release would seem wrong.
+        ModelKind::Mutex | ModelKind::OwnedLock => {
+            history.ops().last().is_some_and(|op| op.verb() == "release")
+        }
+        // Without its take, an item would seem to be there; without an add, to be duplicated.
+        _ => kind.is_container() && repeats_items(history, kind),
+    }
 }
 
 /// Returns a few operations of a key that fail on their own (not necessarily the fewest), by
@@ -395,6 +404,20 @@ fn repeats_items(history: &History, kind: ModelKind) -> bool {
     history.ops().any(|op| !observes(&op) && !takes(&op) && !items.insert(op.input()))
 }
 
+/// Groups the operations of a container between the moments at which it is certainly empty.
+fn periods(history: &History, _: ModelKind) -> Vec<Option<u32>> {
+    let (mut period, mut items, mut busy_until) = (0, 0, 0);
+    let of_op = |op: OpView<'_>| {
+        period += u32::from(items == 0 && busy_until < op.invoke.index.0);
+        let end = op.end().filter(|_| op.outcome != EventType::Info);
+        busy_until = busy_until.max(end.map_or(u32::MAX, |end| end.0));
+        let changes = !observes(&op) && success(&op) != Some(false);
+        items += i64::from(changes) * if takes(&op) { -1 } else { 1 };
+        Some(period)
+    };
+    history.ops().map(of_op).collect()
+}
+
 /// Groups operations by value.
 fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
     let (mut groups, mut holds) = (ValueGroups::default(), BTreeMap::new());
@@ -484,8 +507,10 @@ fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
         let own = sources.entry(found).or_default();
         let earliest = if only_grows { own.pop_front() } else { None };
         // Without an earlier write of its value, a stale read would seem to be fractured.
-        let count = if kind == ModelKind::MultiRegister { own.len() } else { 1 };
-        for source in earliest.into_iter().chain(own.drain(own.len().saturating_sub(count)..)) {
+        let is_over = |at: &usize| last.is_some_and(|last| history.op(*at).precedes(&last));
+        let earlier =
+            own.iter().copied().rfind(is_over).filter(|_| kind == ModelKind::MultiRegister);
+        for source in earliest.into_iter().chain(earlier).chain(own.pop_back()) {
             groups[source] = None;
         }
     }

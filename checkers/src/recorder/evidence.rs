@@ -64,7 +64,8 @@ fn timeline(ops: &[OpView<'_>]) -> String {
     for (op, text) in ops.iter().zip(&texts) {
         let from = column(op.invoke);
         let ended = op.complete.filter(|_| op.outcome != EventType::Info);
-        let (to, mark) = ended.map_or((events.len() * STEP, '?'), |event| (column(event), '|'));
+        let end = if op.outcome == EventType::Fail { 'x' } else { '|' };
+        let (to, mark) = ended.map_or((events.len() * STEP, '?'), |event| (column(event), end));
         let (space, line) = (" ".repeat(from), "-".repeat(to - from - 1));
         let _ = writeln!(out, "  client {}  {text:width$}  {space}|{line}{mark}", op.process());
     }

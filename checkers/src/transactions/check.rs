@@ -224,7 +224,7 @@ fn expect_certain(
         let table = unread.as_ref().unwrap_or(table).with_unknown_as_aborted();
         let rest = rest.insert(recheck(&table, why)?);
         if workload == Workload::ClosedPredicate {
-            expect_clean_reads(rest, &table, options, stop)?;
+            expect_certain_rows(rest, &table, options, stop, check)?;
         }
     }
     if may_rest_on_order(rest.as_ref().unwrap_or(report), options) {
@@ -237,9 +237,23 @@ fn expect_certain(
             recheck(&table.without_reads(|op| disputed.binary_search(&op.key).is_ok()), why)?;
         }
     }
-    if workload != Workload::ClosedPredicate {
-        return Ok(());
-    }
+    let has_rows = workload == Workload::ClosedPredicate;
+    if has_rows { expect_certain_rows(report, table, options, stop, check) } else { Ok(()) }
+}
+
+/// Fails if each violation in rows may be due to dirty reads, or to deletes that found no row.
+fn expect_certain_rows(
+    report: &CheckerReport,
+    table: &Table,
+    options: &Options,
+    stop: &Stop<'_>,
+    check: &dyn Fn(&Table) -> CheckerReport,
+) -> Result<(), String> {
+    let check = &|table: &Table| {
+        let rest = check(table);
+        expect_clean_reads(&rest, table, options, stop)
+            .map_or_else(CheckerReport::unknown, |()| rest)
+    };
     // In a serial order, it makes no difference whether the delete of an absent row writes.
     let is_serial = options.anomalies.is_empty()
         && options.models.iter().all(|model| model.implies(Model::Serializable));

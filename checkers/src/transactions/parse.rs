@@ -201,7 +201,11 @@ pub(super) fn stores_lists(history: &History) -> bool {
         let is_named = |f: &Value| f.as_str().is_some_and(|f| names.contains(&f));
         steps.clone().filter(move |it| it.first().is_some_and(is_named)).filter_map(|it| it.get(2))
     };
-    let rows = history.ops().filter(is_init).filter_map(|op| op.input().as_map()).flatten();
+    let inits =
+        history.ops().filter(is_init).flat_map(|op| op.output().into_iter().chain([op.input()]));
+    // Without a write, the empty list may stand for a missing key, as among appends.
+    let reads_empty = values(&["r"]).any(|it| matches!(it.as_list(), Some([])));
+    let rows = inits.filter_map(Value::as_map).flatten().filter(|_| !reads_empty);
     let mut stored = rows.map(|it| &it.1).chain(values(&["w", "insert"]));
     stored.any(|it| it.as_list().is_some()) && values(&["append"]).next().is_none()
 }

@@ -195,7 +195,7 @@ pub fn protect(input: &Path, output: &Path) -> Result<()> {
 /// Returns the history file in a folder that Jepsen stored, if it is one.
 fn jepsen_history(folder: &Path) -> Option<PathBuf> {
     // After a crash, the log has events that the binary file lacks.
-    let names = ["history.edn", "history.txt", "jepsen.log", "test.jepsen"];
+    let names = ["history.edn", "history.edn.gz", "history.txt", "jepsen.log", "test.jepsen"];
     names.into_iter().map(|name| folder.join(name)).find(|path| path.is_file())
 }
 

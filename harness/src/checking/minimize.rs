@@ -173,6 +173,12 @@ fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
         let (kept, all) = (writers(part, &reads), writers(history, &reads));
         return kept.keys().eq(all.keys());
     }
+    if claims.objects.contains(&linearizable::ModelKind::Counter) {
+        // Without an add, any sum seems wrong.
+        let keys: BTreeSet<_> = part.ops().map(|op| op.key()).collect();
+        let is_add = |op: &OpView<'_>| op.verb() == "add" && keys.contains(&op.key());
+        return part.ops().filter(is_add).count() == history.ops().filter(is_add).count();
+    }
     claims.registers.is_empty() && claims.isolation.is_empty() && claims.transactions.is_none()
         || writers(part, part) == writers(history, part)
 }

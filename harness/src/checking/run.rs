@@ -90,7 +90,9 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     let successes = changes().filter(|op| op.outcome == EventType::Ok);
     let changed = successes.filter_map(|op| Some(op.complete?.time())).max();
     // A workload may have run out of changes: the client of the last one was free, but got none.
-    let is_exhausted = last.invoke.index < healed.index && last.outcome == EventType::Fail;
+    let was_free =
+        last.outcome == EventType::Fail || last.end().is_some_and(|it| it < healed.index);
+    let is_exhausted = last.invoke.index < healed.index && was_free;
     if is_exhausted || changed >= Some(healed.time()) {
         return None;
     }

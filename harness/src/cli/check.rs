@@ -21,6 +21,7 @@ use quorate_checkers::history::History;
 use quorate_checkers::linearizable;
 use quorate_checkers::linearizable::{Deadlines, Variant};
 use quorate_checkers::models::Model;
+use quorate_checkers::transactions::Workload;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Valid, Verdict};
 use std::path::{Path, PathBuf};
@@ -276,7 +277,12 @@ fn options_of(
     let others = [(&checker::METASTABLE, "storm"), (&checker::LOCK, "lock")];
     let own = own.map(|it| (it, it.name)).into_iter().chain(others).find(|it| has(it.0));
     let planned = plan.map(|it| it.workload.as_str());
-    let workload = args.workload.as_deref().or(planned).or(own.map(|it| it.1));
+    // Without their `init`, rows that hold lists look like lists.
+    let rows = claims.transactions.as_ref().and_then(|it| it.workload);
+    let rows =
+        rows.filter(|it| *it == Workload::ClosedPredicate && Workload::guess(small) != Ok(*it));
+    let own = own.map(|it| it.1).or(rows.map(Workload::name));
+    let workload = args.workload.as_deref().or(planned).or(own);
     // A weaker model of registers replaces the check of its workload.
     let workload = workload.filter(|_| claims.registers.is_empty());
     let levels = claims.transactions.iter().flat_map(|it| &it.models);

@@ -21,7 +21,9 @@ pub fn parse(text: &str) -> Result<Duration, String> {
         "d" => number * 86_400.0,
         _ => return Err(error()),
     };
-    Ok(Duration::try_from_secs_f64(seconds).map_err(|_| error())?.min(MAX))
+    let exact = Duration::try_from_secs_f64(seconds).map_err(|_| error())?.min(MAX);
+    // A plan stores milliseconds, and must repeat the same run.
+    Ok(Duration::from_millis(exact.as_micros().div_ceil(1000) as u64))
 }
 
 /// Formats a duration so that [`parse`] can read it, with a precision of 1 ms.
@@ -62,6 +64,7 @@ mod tests {
             ("500ms", 500),
             ("20s", 20_000),
             ("1.5s", 1500),
+            ("1.0009s", 1001),
             ("2m", 120_000),
             ("1h", 3_600_000),
             ("20", 20_000),

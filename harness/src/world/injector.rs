@@ -192,11 +192,17 @@ impl FaultActions for Injector {
         proved(&self.events, value)
     }
 
-    /// The outcome omits nodes that are down or paused, because they do not answer in time.
+    /// The outcome omits nodes that are down or paused. Those get only resets, which they apply
+    /// when they resume.
     async fn set_clocks(&mut self, nodes: &[NodeId], fault: ClockFault) -> FaultOutcome {
         if let Some(faults) = self.remote() {
             let done = faults.set_clocks(nodes, fault).await;
             return proved(&self.events, done.map(|()| nodes_json(nodes)));
+        }
+        let (mut nodes, running) = (nodes.to_vec(), self.cluster.running());
+        nodes.retain(|node| fault == ClockFault::Reset || running.contains(node));
+        if nodes.is_empty() {
+            return FaultOutcome::Skipped("the node is not running".into());
         }
         let requests = nodes.iter().map(|node| self.status_source.set_clock(*node, fault));
         let requests = join_all(requests).await;

@@ -21,6 +21,7 @@ use quorate_workloads::registry::{self, WORKLOADS};
 use quorate_workloads::workload::{Check, Completion, Workload};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -153,6 +154,24 @@ fn a_seed_determines_the_operations() {
         assert!(asked(1).eq(asked(1)), "{}", entry.name);
         let fixed = matches!(entry.name, "g2" | "write-skew");
         assert!(fixed || !asked(1).eq(asked(2)), "{} ignores its seed", entry.name);
+    }
+}
+
+/// Results are matched with steps by position, so another order would give a key a foreign value.
+#[test]
+fn an_answer_with_other_steps_is_not_understood() {
+    let workload = construct("wr", &[], Seed(1));
+    let steps = Value::from(json!([["r", "x", null], ["r", "y", null], ["w", "x", 2]]));
+    let invocation = Invocation::new("txn").value(steps);
+    for (ops, kind) in [
+        (json!([["r", "x", 1], ["r", "y", 5], ["w", "x", 2]]), EventType::Ok),
+        (json!([["r", "y", 5], ["r", "x", 1], ["w", "x", 2]]), EventType::Info),
+        (json!([["w", "x", 2], ["r", "y", 5], ["r", "x", 1]]), EventType::Info),
+        (json!([["r", "x", 1], ["r", "y", 5]]), EventType::Info),
+    ] {
+        let answer = TxnResponse::Committed { ops: serde_json::from_value(ops.clone()).unwrap() };
+        let completion = workload.decode(&invocation, Outcome::Answered(Response::Txn(answer)));
+        assert_eq!(completion.kind, kind, "{ops}");
     }
 }
 

@@ -19,7 +19,7 @@
 //! files of other tools, they are taken as tuples.
 
 use super::{Draft, Notes};
-use crate::history::{EventType, History, Process};
+use crate::history::{EventType, History, OpView, Process};
 use crate::value::{Name, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -100,8 +100,9 @@ pub(in crate::format) const TUPLES: &str = "quorate/tuples";
 /// Returns whether a history without keys would be mistaken for one with tuples after it was
 /// written.
 pub(in crate::format) fn seems_to_have_tuples(history: &History) -> bool {
-    let mut ops = history.ops();
-    ops.len() > 0 && ops.all(|op| op.key().is_none() && pair(op.input()).is_some())
+    let is_setup = |op: &OpView<'_>| op.f().as_str() == "init" && op.input().is_null();
+    let mut ops = history.ops().filter(|op| !is_setup(op)).peekable();
+    ops.peek().is_some() && ops.all(|op| op.key().is_none() && pair(op.input()).is_some())
 }
 
 #[cfg(test)]

@@ -91,7 +91,8 @@ pub(super) fn check<'a>(
         (Some(true), _) => {}
         (Some(false), Some(((revision, _), (kind, ops, explanation)))) => {
             // A smaller history must not fail only because it lacks a grant.
-            let subject = [Value::Int(revision), replay.store.lacks_grant.into()].into();
+            let numbers = [revision].into_iter().chain(replay.store.ungranted);
+            let subject = Value::List(numbers.map(Value::Int).collect());
             findings.add_about(kind, (None, &subject), ops, || explanation);
         }
         (_, furthest) => findings.undecided(|| {

@@ -31,8 +31,8 @@ pub(super) struct Store<'a> {
     attached: BTreeMap<i64, BTreeSet<&'a Value>>,
     /// The revisions at which each lease was granted and revoked, according to the answers.
     lives: BTreeMap<i64, (i64, i64)>,
-    /// Whether a put uses a lease that nobody has asked for.
-    pub(super) lacks_grant: bool,
+    /// The leases that puts use, although nobody has asked for them.
+    pub(super) ungranted: Vec<i64>,
     /// The leases whose end is in the log.
     revoked: BTreeSet<i64>,
     pub(super) log: Vec<Update<'a>>,
@@ -56,8 +56,8 @@ impl<'a> Store<'a> {
                 return None;
             }
         }
-        let lacks_grant = used.iter().any(|it| !lives.contains_key(it));
-        if has_unnamed && lacks_grant {
+        let ungranted: Vec<_> = used.into_iter().filter(|it| !lives.contains_key(it)).collect();
+        if has_unnamed && !ungranted.is_empty() {
             return None;
         }
         for request in requests {
@@ -67,7 +67,7 @@ impl<'a> Store<'a> {
                 *end = answer.revision.min(*end);
             }
         }
-        Some(Store { lives, lacks_grant, ..Store::default() })
+        Some(Store { lives, ungranted, ..Store::default() })
     }
 
     /// Carries out a request whose changes get this revision. Returns whether a condition was
