@@ -22,7 +22,7 @@ mod stored;
 use crate::usage::usage_error;
 use anyhow::{Context, Result};
 use axum::Router;
-use axum::http::{StatusCode, header};
+use axum::http::{StatusCode, header::CONTENT_TYPE};
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{get, post};
 use files::Root;
@@ -89,6 +89,7 @@ impl Server {
 }
 
 fn router(shared: Arc<Shared>, guard: Guard) -> Router {
+    let asset = |kind: &'static str, text: &'static str| get(([(CONTENT_TYPE, kind)], text));
     Router::new()
         .route("/", get(list::page))
         .route("/live", get(live::page))
@@ -97,9 +98,9 @@ fn router(shared: Arc<Shared>, guard: Guard) -> Router {
         .route("/zip/{*path}", get(archive::zip))
         .route("/compare", get(compare::compare))
         .route("/check/{*path}", post(recheck::check))
-        .route("/assets/serve.css", get(async || asset("text/css", STYLE)))
-        .route("/assets/list.js", get(async || asset("text/javascript", LIST)))
-        .route("/assets/live.js", get(async || asset("text/javascript", LIVE)))
+        .route("/assets/serve.css", asset("text/css", STYLE))
+        .route("/assets/list.js", asset("text/javascript", LIST))
+        .route("/assets/live.js", asset("text/javascript", LIVE))
         .fallback(|| async { problem(StatusCode::NOT_FOUND, "There is no such page.") })
         .with_state(shared)
         .layer(axum::middleware::from_fn_with_state(guard, guard::check))
@@ -111,10 +112,6 @@ const STYLE: &str = concat!(
 );
 const LIST: &str = include_str!("../assets/serve/list.js");
 const LIVE: &str = include_str!("../assets/serve/live.js");
-
-fn asset(kind: &'static str, text: &'static str) -> Response {
-    ([(header::CONTENT_TYPE, kind)], text).into_response()
-}
 
 /// Answers with the result of a check, unless another one is in progress.
 async fn checked(

@@ -3,7 +3,6 @@
 use crate::grouped::distinct;
 use crate::history::{ADDS, ASKS, EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
-use std::fmt;
 
 /// The name of this checker in reports.
 pub const CHECKER: &str = "linearizable";
@@ -21,25 +20,17 @@ pub(crate) fn success(op: &OpView<'_>) -> Option<bool> {
 }
 
 /// Formats a time in milliseconds.
-pub(crate) struct Millis(pub(crate) Nanos);
-
-impl fmt::Display for Millis {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:.3} ms", self.0.0 as f64 / 1e6)
-    }
+pub(crate) fn millis(time: Nanos) -> String {
+    format!("{:.3} ms", time.0 as f64 / 1e6)
 }
 
 /// Formats a duration with the precision that a reader needs.
-pub(crate) struct ShortDuration(pub(crate) Nanos);
-
-impl fmt::Display for ShortDuration {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0.0 {
-            short @ 0..100_000 => write!(f, "{:.0} µs", short as f64 / 1e3),
-            short @ 100_000..1_000_000 => write!(f, "{:.1} ms", short as f64 / 1e6),
-            ms @ 1_000_000..1_000_000_000 => write!(f, "{:.0} ms", ms as f64 / 1e6),
-            long => write!(f, "{:.1} s", long as f64 / 1e9),
-        }
+pub(crate) fn short_duration(duration: Nanos) -> String {
+    match duration.0 {
+        short @ 0..100_000 => format!("{:.0} µs", short as f64 / 1e3),
+        short @ 100_000..1_000_000 => format!("{:.1} ms", short as f64 / 1e6),
+        ms @ 1_000_000..1_000_000_000 => format!("{:.0} ms", ms as f64 / 1e6),
+        long => format!("{:.1} s", long as f64 / 1e9),
     }
 }
 
@@ -52,10 +43,10 @@ pub(crate) fn main_value<'a>(op: &OpView<'a>) -> &'a Value {
 /// Describes an operation: `read 7 (client 3, 1.204 ms to 2.710 ms)`, or
 /// `contains 7 → false (client 3)` if the history has no times.
 pub(crate) fn describe(op: &OpView<'_>) -> String {
-    let begin = Millis(op.invoke.time());
+    let begin = millis(op.invoke.time());
     let is_unknown = op.outcome == EventType::Info;
     let is_timed = op.complete.unwrap_or(op.invoke).is_timed();
-    let when = match op.complete.map(|event| Millis(event.time())) {
+    let when = match op.complete.map(|event| millis(event.time())) {
         Some(end) if is_timed && is_unknown => format!(", {begin}, outcome unknown at {end}"),
         Some(end) if is_timed => format!(", {begin} to {end}"),
         Some(_) if is_unknown => ", outcome unknown".to_owned(),

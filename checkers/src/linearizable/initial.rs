@@ -70,11 +70,7 @@ pub(super) fn check_filled(
         let why = "a lock has no initial value; begin the history with an acquire if it was held";
         return Some(CheckerReport::unknown(why.into()));
     }
-    let is_container = matches!(
-        kind,
-        ModelKind::Queue | ModelKind::Stack | ModelKind::PriorityQueue | ModelKind::UnorderedQueue
-    );
-    if is_container && initial.as_int() == Some(0) {
+    if kind.is_container() && initial.as_int() == Some(0) {
         let why = "the initial value 0 may mean one item or none; list the items, as in [0] or []";
         return Some(CheckerReport::unknown(why.into()));
     }

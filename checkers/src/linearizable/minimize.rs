@@ -29,7 +29,7 @@ use super::values::ValueGroups;
 use super::variant::{Deadlines, Variant};
 use crate::ddmin::ddmin;
 use crate::history::{
-    EventType, EventView, History, KeyGroup, ORIGINAL_INDEX, OpIndex, OpView, Process,
+    Event, EventType, EventView, History, KeyGroup, ORIGINAL_INDEX, OpIndex, OpView, Process,
 };
 use crate::value::{Name, Value};
 use crate::verdict::{CheckerReport, Valid};
@@ -160,13 +160,11 @@ pub(super) fn core(
 /// Copies a history and stores the index of each event in a field, unless it has this field.
 pub fn original(history: &History) -> History {
     let mark = |event: EventView<'_>| {
-        let mut event = event.to_event();
-        let mut extra = event.extra.take().map(Vec::from).unwrap_or_default();
-        if extra.iter().all(|(name, _)| name.as_str() != ORIGINAL_INDEX) {
+        let mut extra = event.extra().to_vec();
+        if event.field(ORIGINAL_INDEX).is_none() {
             extra.push((Name::from(ORIGINAL_INDEX), Value::Int(i64::from(event.index.0))));
         }
-        event.extra = Some(extra.into());
-        event
+        Event { extra: Some(extra.into()), ..event.to_event() }
     };
     History::collect(history.events().iter().map(mark)).unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! The budget of a check, and the reasons why a check can end without a verdict.
 
-use super::describe::Millis;
+use super::describe::millis;
 use super::variant::Variant;
 use crate::history::{History, Nanos};
 use std::fmt;
@@ -126,6 +126,6 @@ impl Unknown {
 
 fn in_segment((span, why): &(Span, Unknown)) -> String {
     let Span { first, last, calls, times } = *span;
-    let times = times.map(|(from, to)| format!(" ({} to {})", Millis(from), Millis(to)));
+    let times = times.map(|(from, to)| format!(" ({} to {})", millis(from), millis(to)));
     format!("{why}, in the {calls} operations from {first} to {last}{}", times.unwrap_or_default())
 }

@@ -1,6 +1,6 @@
 //! Measures how stale the reads of a history are, key by key.
 
-use super::describe::{Millis, counted};
+use super::describe::{counted, millis};
 use super::options::Options;
 use super::register::{KeyStaleness, staleness as of_key};
 use crate::history::{History, Nanos};
@@ -68,7 +68,7 @@ impl fmt::Display for Staleness {
             Some(&(_, delta)) => {
                 // Without times, only the order shows that a read was stale.
                 let is_long = self.is_timed && delta >= Nanos(1000);
-                let by = if is_long { format!("up to {} ", Millis(delta)) } else { String::new() };
+                let by = if is_long { format!("up to {} ", millis(delta)) } else { String::new() };
                 let stale = self.stale.len();
                 let keys = counted(stale + self.fresh + self.invalid + self.undecided, "key");
                 write!(f, "reads are {by}stale, on {stale} of {keys}")?;

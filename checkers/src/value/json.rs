@@ -23,12 +23,10 @@ impl From<serde_json::Value> for Value {
                 (None, None) => Value::from(n.as_f64().unwrap_or(f64::NAN)),
             },
             serde_json::Value::String(text) => Value::Str(text.into()),
-            serde_json::Value::Array(items) => {
-                Value::List(items.into_iter().map(Value::from).collect())
+            serde_json::Value::Array(items) => Value::from(items),
+            serde_json::Value::Object(pairs) => {
+                Value::Map(pairs.into_iter().map(|(k, v)| (k.into(), v.into())).collect())
             }
-            serde_json::Value::Object(pairs) => Value::Map(
-                pairs.into_iter().map(|(k, v)| (Value::Str(k.into()), Value::from(v))).collect(),
-            ),
         }
     }
 }
@@ -54,15 +52,8 @@ impl From<&Value> for serde_json::Value {
             Value::List(items) => items.iter().map(serde_json::Value::from).collect(),
             Value::Set(items) => sorted(items).into_iter().map(serde_json::Value::from).collect(),
             Value::Map(pairs) => match key_texts(pairs) {
-                Some(keys) => {
-                    let values = pairs.iter().map(|(_, value)| serde_json::Value::from(value));
-                    keys.map(Cow::into_owned).zip(values).collect::<serde_json::Map<_, _>>().into()
-                }
-                None => sorted(pairs)
-                    .into_iter()
-                    .map(|(k, v)| [k, v].into_iter().map(serde_json::Value::from).collect())
-                    .collect::<Vec<serde_json::Value>>()
-                    .into(),
+                Some(keys) => keys.zip(pairs.iter().map(|(_, value)| value)).collect(),
+                None => sorted(pairs).into_iter().map(|(key, value)| vec![key, value]).collect(),
             },
             Value::Tagged(tagged) => (&tagged.1).into(),
         }

@@ -42,10 +42,10 @@ impl Request {
         let workload = workload.filter(|name| Some(*name) != own);
         let mut request = match (workload, plan) {
             (Some(name), _) => for_workload(history, plan, name, requested)?.into(),
+            (None, Some(plan)) if !requested.names_anything() => Request::of_plan(plan)?,
+            (None, _) if history.operations().is_empty() => for_empty_history(requested).into(),
             (None, _) if requested.names_anything() => for_models(history, plan, requested)?,
-            (None, Some(plan)) => Request::of_plan(plan)?,
-            (None, None) if history.operations().is_empty() => for_empty_history(requested).into(),
-            (None, None) => guess(history, requested)?,
+            (None, _) => guess(history, requested)?,
         };
         // The user's rules for versions add to those that the promise of a run implies.
         if let Some(options) = &mut request.claims.transactions {
@@ -139,9 +139,6 @@ fn takes(entry: &Entry, requested: &ModelOptions) -> bool {
 
 /// Chooses the checks by the models and anomalies that the user named.
 fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) -> Result<Request> {
-    if history.operations().is_empty() {
-        return Ok(for_empty_history(requested).into());
-    }
     let own = plan.and_then(|plan| registry::find(&plan.workload).ok());
     let levels = requested.models_of(Family::Transactions);
     let is_of_transactions = levels.is_some() || !requested.anomalies.is_empty();

@@ -23,11 +23,8 @@ pub fn add_longest_prefixes(
     };
     for anomaly in verdict.anomalies.iter_mut().filter(lacks_prefix).take(ANOMALIES_MAX) {
         let first = anomaly.ops.first().and_then(|op| history.op_at(*op));
-        let Some(first) = first else { continue };
-        let Some(found) = linearizable::longest_prefix(history, object, first.key(), STEPS, stop)
-        else {
-            continue;
-        };
+        let search = |key| linearizable::longest_prefix(history, object, key, STEPS, stop);
+        let Some(found) = first.and_then(|op| search(op.key())) else { continue };
         // If the checker already blames another operation, keep its evidence, so that text,
         // picture and table of a report agree.
         let index = |evidence: &Evidence| evidence.operation.as_ref().map(|op| op.index);

@@ -149,16 +149,13 @@ impl<'de> Deserialize<'de> for Action {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Action, D::Error> {
         let mut fields = serde_json::Map::deserialize(deserializer)?;
         let f = fields.remove("f").ok_or_else(|| D::Error::missing_field("f"))?;
-        for kind in FaultKind::KNOWN.iter().copied() {
-            let [begin, end] = kind.events();
-            if f == begin {
-                return kind.read(fields.into()).map(Action::Begin).map_err(D::Error::custom);
+        match f.as_str().and_then(FaultKind::of_event) {
+            Some((kind, true)) => {
+                kind.read(fields.into()).map(Action::Begin).map_err(D::Error::custom)
             }
-            if f == end {
-                return Ok(Action::End(kind));
-            }
+            Some((kind, false)) => Ok(Action::End(kind)),
+            None => Err(D::Error::custom(format!("unknown fault action `{f}`"))),
         }
-        Err(D::Error::custom(format!("unknown fault action `{f}`")))
     }
 }
 

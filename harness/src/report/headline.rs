@@ -1,10 +1,10 @@
 //! The top of the report: the verdict in one sentence, and the most important numbers.
 
-use super::{Sources, text};
+use super::{Sources, ops, text};
 use crate::checking::headline;
 use crate::plan::nemesis::windows::{self, Window};
 use maud::{Markup, html};
-use quorate_checkers::history::EventType;
+use quorate_checkers::stats::{self, Counts};
 
 /// Renders the top of the page.
 pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
@@ -43,23 +43,19 @@ pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
 
 /// Shows the number of operations by outcome, the duration, and the number of faults by kind.
 fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
-    let operations = sources.history.operations();
-    let of = |outcome: EventType| {
-        sources.history.ops().filter(|op| op.counted_outcome() == outcome).count()
-    };
+    let (Counts { count, ok, fail, info }, _) = stats::count(sources.history);
     let faults = windows::by_kind(windows, sources.plan);
-    let share = |n: usize| format!("{:.1} %", 100.0 * n as f64 / operations.len().max(1) as f64);
+    let share = |n: u64| format!("{:.1} %", 100.0 * n as f64 / count.max(1) as f64);
     // A run begins at 0, but other histories may begin at any time.
     let first = sources.history.events().first().filter(|_| sources.plan.is_none());
     let duration = windows::end_of(sources.history) - first.map_or(0, |event| event.time().0);
     html! {
         dl.counts {
-            div { dt { "operations" } dd { (text::thousands(operations.len() as u64)) } }
-            @for outcome in [EventType::Ok, EventType::Fail, EventType::Info] {
-                @let n = of(outcome);
+            div { dt { "operations" } dd { (text::thousands(count)) } }
+            @for (outcome, n) in ops::OUTCOMES.into_iter().zip([ok, fail, info]) {
                 div {
-                    dt { i class={ "swatch " (outcome.name()) } {} (outcome.name()) }
-                    dd { (text::thousands(n as u64)) small { (share(n)) } }
+                    dt { i class={ "swatch " (outcome) } {} (outcome) }
+                    dd { (text::thousands(n)) small { (share(n)) } }
                 }
             }
             @if sources.history.has_times() {

@@ -15,7 +15,7 @@ use quorate_checkers::evidence::Saga;
 use quorate_checkers::figures::{Availability, Figures, OrderCounts};
 use quorate_checkers::final_phase::NODE_DIED;
 use quorate_checkers::history::{History, OpIndex, Process};
-use quorate_checkers::models::{Boundary, Model};
+use quorate_checkers::models::Boundary;
 use quorate_checkers::orders::events::EventKind;
 use quorate_checkers::stats;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -183,16 +183,15 @@ fn print_figures(figures: &Figures, row: &dyn Fn(&str, String)) {
         None => {}
     }
     let Boundary { weakest_violated, other_violated, strongest } = &figures.boundary;
-    let names = |models: &[Model]| models.iter().map(|m| m.name()).collect::<Vec<_>>().join(", ");
     if !weakest_violated.is_empty() {
         let more = match other_violated.len() {
             0 => String::new(),
             more => format!(", or {}", text::count(more, "stronger model")),
         };
-        row("not", names(weakest_violated) + &more);
+        row("not", text::join(weakest_violated, ", ") + &more);
     }
     if !strongest.is_empty() {
-        row("strongest not ruled out:", names(strongest));
+        row("strongest not ruled out:", text::join(strongest, ", "));
     }
     if let Some(orders @ OrderCounts { ended, compensated, .. }) = &figures.orders {
         let ended: Vec<_> = ended.iter().map(|(end, count)| format!("{count} {end}")).collect();

@@ -47,7 +47,6 @@ struct PendingAction {
 pub struct Simulated {
     /// The simulator, with its trace and its counters.
     pub cluster: Cluster,
-    members: Vec<NodeId>,
     /// The properties of every link when no fault is active.
     link: sim::Link,
     /// Whether a violated invariant ends the run.
@@ -109,7 +108,6 @@ impl Simulated {
             branch: plan.branch,
             cluster,
             counting: plan.scenario().map(|_| (Nanos(WORK_INTERVAL), Work::default())),
-            members: plan.members(),
             link: conditions.link,
             invariants: !plan.clients_only,
             injected: None,
@@ -138,8 +136,8 @@ impl Simulated {
 
     /// Sets the properties of each link.
     fn set_links(&mut self, link_between: impl Fn(NodeId, NodeId) -> sim::Link) {
-        for to in self.members.clone() {
-            for from in self.members.clone().into_iter().filter(|from| *from != to) {
+        for to in self.cluster.members() {
+            for from in self.cluster.members().filter(|from| *from != to) {
                 let link = link_between(from, to);
                 self.cluster.inject(&Fault::Link { from, to, link });
             }
@@ -159,8 +157,7 @@ impl Simulated {
     }
 
     fn current_statuses(&self) -> BTreeMap<NodeId, Status> {
-        let status = |id: &NodeId| Some((*id, self.cluster.status(*id)?));
-        self.members.iter().filter_map(status).collect()
+        self.cluster.members().filter_map(|id| Some((id, self.cluster.status(id)?))).collect()
     }
 
     /// Repeats the action that waits for a leader.
@@ -228,7 +225,7 @@ fn event_of(stop: &Stop) -> WorldEvent {
 
 impl FaultActions for Simulated {
     fn members(&self) -> Vec<NodeId> {
-        self.members.clone()
+        self.cluster.members().collect()
     }
 
     async fn leader(&mut self) -> Option<NodeId> {
@@ -348,7 +345,7 @@ impl World for Simulated {
         }
         let Conditions { link, disk, .. } = Conditions::default();
         self.set_links(|_, _| link);
-        for node in self.members.clone() {
+        for node in self.cluster.members() {
             self.cluster.inject(&Fault::Disk { node, disk });
         }
     }

@@ -34,7 +34,7 @@ use crate::bugs::Bug;
 use crate::node::{Config, Context, Input, Node, NodeId, RequestId, Status};
 use crate::options::Reader;
 use crate::paxos::{GroupTimer, PaxosReplica};
-use crate::replica::{self, Embedding, Index, OPEN_MAX};
+use crate::replica::{self, Embedding, Index, OPEN_MAX, StateMachine};
 use clock::{Clock, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
@@ -152,7 +152,7 @@ impl Node for Spanner {
         if let Some(bug) = config.bugs.iter().find(|bug| !BUGS.contains(bug)) {
             return Err(format!("the bug {} does not exist with `commit=spanner`", bug.name()));
         }
-        let rules = Rules::read(&mut Reader::new(&config.options), &config);
+        let rules = Tablet::rules(&mut Reader::new(&config.options), &config);
         let mut journals = vec![Vec::new(); rules.groups];
         for (group, record) in journal {
             journals.get_mut(group).ok_or("the journal has too many groups")?.push(record);

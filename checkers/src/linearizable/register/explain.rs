@@ -5,7 +5,7 @@ use super::versions::{installs, leaves, observes};
 use super::zones::{Conflict, NONE, Zone};
 use crate::final_phase::key_text;
 use crate::history::{EventType, Nanos, OpView};
-use crate::linearizable::describe::{ShortDuration, describe};
+use crate::linearizable::describe::{describe, short_duration};
 use crate::linearizable::key::{KeyContext, Violation};
 use crate::value::Value;
 use crate::verdict::Anomaly;
@@ -140,7 +140,7 @@ impl<'a> Explainer<'a, '_, '_> {
         let (old, new) = (self.observed(read), self.subject(write));
         let fact = match writer.outcome {
             EventType::Info => format!("the crashed write of {new} had reached its deadline"),
-            _ if is_timed => format!("{new} had been written {} earlier", ShortDuration(earlier)),
+            _ if is_timed => format!("{new} had been written {} earlier", short_duration(earlier)),
             _ => format!("{new} had been written before"),
         };
         let mut text = format!("{} returned {old}, but {fact}.", self.a_read());

@@ -136,6 +136,12 @@ impl FaultKind {
     /// them, and must be the last in the list above.
     pub const ALL: &[FaultKind] = FaultKind::KNOWN.split_at(FaultKind::Slow as usize).0;
 
+    /// Returns the kind that has an event called `f`, and whether this event begins the fault.
+    pub(super) fn of_event(f: &str) -> Option<(FaultKind, bool)> {
+        let kind = FaultKind::KNOWN.iter().find(|kind| kind.events().contains(&f))?;
+        Some((*kind, kind.events()[0] == f))
+    }
+
     /// Returns the kinds with these names, in the given order and without duplicates. The name
     /// `none` means no kinds and cannot be combined with others.
     pub fn of_names<S: AsRef<str>>(names: &[S]) -> Result<Vec<FaultKind>, String> {

@@ -188,12 +188,6 @@ impl ClientProcess {
             Ok(None) => Err(CommandError::Exited(self.process.0.wait().await?)),
         }
     }
-
-    /// Returns a line that belongs to no operation; `None` if there is none, as it should be, or if
-    /// the process has exited.
-    async fn extra_line(&mut self, limit: Duration) -> Option<String> {
-        timeout(limit, self.answers.next()).await.ok()??.ok()
-    }
 }
 
 fn shorten(line: &str) -> String {
@@ -303,7 +297,8 @@ impl CommandClient {
     /// Checks whether the process of a node prints anything within this time although there is no
     /// open operation.
     pub async fn answers_twice(&mut self, node: NodeId, limit: Duration) -> Option<CommandError> {
-        let line = self.running.get_mut(&node)?.extra_line(limit).await?;
+        // There is no such line, as it should be, if the time runs out or the process has exited.
+        let line = timeout(limit, self.running.get_mut(&node)?.answers.next()).await.ok()??.ok()?;
         parse(&line).err().or_else(|| Some(CommandError::SecondAnswer(shorten(&line))))
     }
 

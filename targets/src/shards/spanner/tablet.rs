@@ -41,29 +41,6 @@ pub struct Rules {
     has_low_timestamps: bool,
 }
 
-impl Rules {
-    pub(super) fn read(options: &mut Reader<'_>, config: &Config) -> Rules {
-        options.choice("commit", &[("spanner", ())]);
-        let is_strict =
-            options.choice("isolation", &[("serializable", false), ("strict-serializable", true)]);
-        // A follower learns of commits from heartbeats, and a read waits only 2.5 s for them.
-        options.number("heartbeat-ms", 50, 1..=2_000);
-        let unsynced = Duration::from_millis(options.number("unsynced-ms", 0, 0..=20_000));
-        let mut number = |name, default, range| options.number(name, default, range).cast_signed();
-        let uncertainty = number("uncertainty-ms", 7, 0..=250) * MS;
-        Rules {
-            groups: number("groups", 3, 1..=GROUPS.len() as u64) as usize,
-            uncertainty,
-            skew: uncertainty * number("skew-percent", 0, 0..=400) / 100,
-            unsynced,
-            lease: number("lease-ms", 500, 200..=10_000) * MS,
-            versions: number("versions-ms", 1_000, 0..=60_000) * MS,
-            is_strict: config.options.contains_key("isolation").then_some(is_strict),
-            has_low_timestamps: config.has(Bug::LowTimestamp),
-        }
-    }
-}
-
 /// The right of the leader of a ballot to close times up to `until`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Lease {
@@ -155,7 +132,24 @@ impl StateMachine for Tablet {
     type Rules = Rules;
 
     fn rules(options: &mut Reader<'_>, config: &Config) -> Rules {
-        Rules::read(options, config)
+        options.choice("commit", &[("spanner", ())]);
+        let is_strict =
+            options.choice("isolation", &[("serializable", false), ("strict-serializable", true)]);
+        // A follower learns of commits from heartbeats, and a read waits only 2.5 s for them.
+        options.number("heartbeat-ms", 50, 1..=2_000);
+        let unsynced = Duration::from_millis(options.number("unsynced-ms", 0, 0..=20_000));
+        let mut number = |name, default, range| options.number(name, default, range).cast_signed();
+        let uncertainty = number("uncertainty-ms", 7, 0..=250) * MS;
+        Rules {
+            groups: number("groups", 3, 1..=GROUPS.len() as u64) as usize,
+            uncertainty,
+            skew: uncertainty * number("skew-percent", 0, 0..=400) / 100,
+            unsynced,
+            lease: number("lease-ms", 500, 200..=10_000) * MS,
+            versions: number("versions-ms", 1_000, 0..=60_000) * MS,
+            is_strict: config.options.contains_key("isolation").then_some(is_strict),
+            has_low_timestamps: config.has(Bug::LowTimestamp),
+        }
     }
 
     fn command(request: Command) -> Result<Command, Reply> {
@@ -299,7 +293,7 @@ mod tests {
     fn commit(tablet: &mut Tablet, number: u64, forget: Vec<TxnId>) {
         let options = [("versions-ms".to_owned(), "0".to_owned())].into();
         let config = Config { id: NodeId(1), members: Vec::new(), bugs: Vec::new(), options };
-        let rules = Rules::read(&mut Reader::new(&config.options), &config);
+        let rules = Tablet::rules(&mut Reader::new(&config.options), &config);
         let (txn, time) = (txn(number), Some(number.cast_signed()));
         assert!(matches!(prepare(tablet, number), Reply::Prepared(..)));
         assert_eq!(tablet.decide(txn, time), time);
