@@ -118,13 +118,15 @@ fn words(value: &Value) -> Vec<String> {
 /// needs a second such result, and no value that was found as it was stored. For appended texts,
 /// one is enough unless two were found in a row: the database may put separators between them.
 fn wrapped_values(history: &History) -> Option<String> {
-    let steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
+    let steps = || history.ops().flat_map(|op| accesses(&op, request(&op)));
     let is_store = |f| ADDS.contains(&f) || matches!(f, "w" | "write" | "send");
-    let stores = steps.filter(|it| is_store(it.0)).map(|it| it.2);
+    let stores = steps().filter(|it| is_store(it.0)).map(|it| it.2);
     let swaps = history.ops().filter(|op| op.verb() == "cas").map(|op| op.written());
     let is_blank = |it: &Value| it.is_null() || it.is_empty_collection() || it.as_str() == Some("");
     let stored: BTreeSet<_> = stores.chain(swaps).filter(|it| !is_blank(it)).collect();
-    let may_list = !history.names().contains("cas") && !is_log(history);
+    // The step `r` returns one value, unless it reads a list that steps append to.
+    let reads_values = steps().any(|it| it.0 == "r") && steps().all(|it| it.0 != "append");
+    let may_list = !history.names().contains("cas") && !is_log(history) && !reads_values;
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
     let has_texts = has_appends && stored.iter().any(|it| it.as_str().is_some());
     let pieces = stored.iter().copied().chain([history.initial()]).filter(|_| has_texts);

@@ -141,11 +141,13 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
     let is_zero = ["0", "[]", "update 0", "delete 0", "insert 0 0"].contains(&status.as_str());
     // The drivers of MongoDB and MySQL have it in a field.
     let has = |names: &str, n: i64| names.split(' ').any(|it| returned.get(it) == Some(&n.into()));
-    let is_zero = is_zero
-        || has("matchedCount matched_count deletedCount deleted_count affectedRows", 0)
-            && !has("upsertedCount upserted_count", 1)
-            && returned.get("upserted_id").is_none_or(Value::is_null)
+    let is_idle = has("matchedCount matched_count deletedCount deleted_count affectedRows", 0)
         || sent.f.as_str() == "remove" && has("modifiedCount modified_count", 0);
+    // A bulk write returns all counts, and most of them are 0.
+    let count = |it: &str| has(&format!("{it}Count {it}_count"), 1);
+    let has_effect = ["inserted", "modified", "deleted", "upserted"].into_iter().any(count)
+        || returned.get("upserted_id").is_some_and(|it| !it.is_null());
+    let is_zero = is_zero || is_idle && !has_effect;
     matches!(status.as_str(), "false" | "f") || counts && is_zero
 }
 
@@ -202,7 +204,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 66] = [
+    const ANSWERS: [Row; 68] = [
         ("lock", "acquire", "3", "[]", Err("must be `fail`")),
         ("g2", "insert", "3", "[]", Err("must be `fail`")),
         ("set", "remove", "3", "[]", Err("must be `fail`")),
@@ -228,6 +230,8 @@ mod tests {
         ("register", "cas", "[1,2]", r#"{"matchedCount":0,"n":0}"#, Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"{"success":false,"v":3}"#, Err("must be `fail`")),
         ("lock", "acquire", "1", r#"{"matchedCount":0,"upsertedCount":1}"#, Ok("1")),
+        ("lock", "acquire", "1", r#"{"modifiedCount":1,"deletedCount":0}"#, Ok("1")),
+        ("set", "remove", "1", r#"{"modifiedCount":0,"deletedCount":1}"#, Ok("1")),
         ("set", "remove", "1", r#"{"matchedCount":1,"modifiedCount":0}"#, Ok("false")),
         ("g2", "insert", "1", r#""INSERT 0 1""#, Ok("1")),
         ("set", "remove", "1", r#""Changed: 1  Warnings: 0""#, Ok("1")),

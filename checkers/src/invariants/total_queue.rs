@@ -319,18 +319,20 @@ impl<'a> Queue<'a> {
             let op = end.and_then(|end| history.op_at(end));
             let origin = if op.is_some() { "acknowledged" } else { "there at first" };
             let ops = op.into_iter().chain(most.map(|(.., empty)| *empty));
-            findings.add_about("lost", (self.key, self.values[*number]), ops, || {
-                let doubt = match there - lost {
+            // A smaller history must keep the operations that may have taken this message.
+            let (value, held) = (self.values[*number], there - lost);
+            let subject = if held > 0 { &[value.clone(), held.into()].into() } else { value };
+            findings.add_about("lost", (self.key, subject), ops, || {
+                let doubt = match held {
                     0 => String::new(),
-                    held => format!(
+                    _ => format!(
                         " Operations without a result can explain only {held} of {there} such \
                          messages."
                     ),
                 };
                 format!(
-                    "Message {}{of} was {origin} but never delivered, although the queue was \
-                     empty later.{doubt}",
-                    self.values[*number]
+                    "Message {value}{of} was {origin} but never delivered, although the queue was \
+                     empty later.{doubt}"
                 )
             });
         }

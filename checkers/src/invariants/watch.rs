@@ -278,6 +278,7 @@ impl<'a> Store<'a> {
             let process = by.process();
             format!("The watch of client {process} reported change {revision} of {key} to {value}")
         };
+        let asked = |put: &OpView<'a>| pairs(put.input()).unwrap_or_default();
         let rival = self.rivals.get(&change).filter(|(other, _)| *other != value);
         if let Some((known, shown_by)) = rival.or(self.changes.get(&change)) {
             if *known != value {
@@ -292,6 +293,12 @@ impl<'a> Store<'a> {
             return;
         }
         if let Some(put) = self.puts.get(&revision) {
+            let deletes = value.is_null() && asked(put).contains(&(key, value));
+            if deletes && put.output().is_none() {
+                self.attempts.entry((key, value)).or_default().used += 1;
+                self.changes.insert(change, (value, *put));
+                return;
+            }
             let explain =
                 || format!("{}, but the put of this revision did not write {key}.", what());
             return findings.add("unexpected-change", [*put, by], explain);
@@ -311,14 +318,12 @@ impl<'a> Store<'a> {
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
-            // The deletion of a missing key is no change.
-            let deletes = pairs(put.input()).unwrap_or_default().iter().any(|it| it.1.is_null());
-            let is_whole =
-                !self.has_parts && !deletes || matches!(put.input().as_list(), Some([_]));
+            let is_whole = !self.has_parts || matches!(put.input().as_list(), Some([_]));
             if is_whole && crashed.iter().all(|it| it.input() == put.input()) {
                 // Only this put or its retry made the change, so the other changes are known too.
                 self.puts.insert(revision, put);
-                for pair in pairs(put.input()).unwrap_or_default() {
+                // The deletion of a missing key is no change, so only a watch can show it.
+                for pair in asked(&put).into_iter().filter(|pair| !pair.1.is_null()) {
                     let known = self.changes.insert((revision, pair.0), (pair.1, put));
                     let is_new = known.is_none() && pair.0 != key;
                     self.attempts.entry(pair).or_default().used += usize::from(is_new);

@@ -160,16 +160,17 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
     if kinds == [ModelKind::Register, ModelKind::AppendList] && report.valid == Valid::True {
         return report;
     }
-    let Some((other, second)) = reports.find(|(_, other)| other.valid != report.valid) else {
-        return report;
-    };
+    // The register's violation may be a null that means the empty list.
+    let is_list_certain = kinds.contains(&ModelKind::AppendList) && may_hide_empty_lists(history);
+    let differs = |it: &CheckerReport| it.valid != report.valid || is_list_certain;
+    let Some((other, second)) = reports.find(|(_, other)| differs(other)) else { return report };
     // Each order of a lock with an owner is one of a mutex, too, and needs no search.
     let is_crowded_lock = kinds == [ModelKind::Mutex, ModelKind::OwnedLock]
         && report.why.as_ref().is_some_and(|why| why.contains(CROWDED));
     match (report.valid, second.valid) {
         (Valid::Unknown, Valid::True) if is_crowded_lock => return second,
         (Valid::Unknown, _) => return report,
-        (_, Valid::Unknown) => return second,
+        (_, Valid::Unknown) | (Valid::False, Valid::False) => return second,
         _ => {}
     }
     let is_open = history.initial().is_null() && !history.is_declared_empty();
@@ -185,6 +186,15 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
     let models = report.models.into_keys().map(|name| (name, Valid::Unknown)).collect();
     let CheckerReport { details, figures, .. } = report;
     CheckerReport { details, figures, models, ..CheckerReport::unknown(why) }
+}
+
+/// Returns whether reads may return null for the empty list: it is written, but never read.
+pub(crate) fn may_hide_empty_lists(history: &History) -> bool {
+    let is_empty = |it: &Value| matches!(it.as_list(), Some([]));
+    let found = || history.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());
+    history.ops().any(|op| op.verb() == "write" && is_empty(op.input()))
+        && found().any(Value::is_null)
+        && !found().any(is_empty)
 }
 
 /// Returns the objects that reads and writes may be about. A list or text without appends and a

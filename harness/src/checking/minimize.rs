@@ -15,6 +15,15 @@ use quorate_checkers::{linearizable, reduce};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The failed check of the whole history, which its parts must repeat.
+#[derive(Clone, Copy)]
+struct Whole<'a> {
+    history: &'a History,
+    request: &'a Request,
+    verdict: &'a Verdict,
+    stop: &'a (dyn Fn() -> bool + Sync),
+}
+
 /// Returns the smallest part found of the history that still fails in the same way, or `None` if
 /// `verdict` does not say that the history fails.
 pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Option<History> {
@@ -28,7 +37,8 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     // A part may lack the statuses which show that `null` can be a refusal.
     let open = history.with_refusals_open().filter(|_| !request.starts_empty);
     let history = open.as_ref().map_or(history, |it| &it.0);
-    if let Some(smallest) = despite_first_reads(history, request, verdict, &stop) {
+    let whole = Whole { history, request, verdict, stop: &stop };
+    if let Some(smallest) = despite_first_reads(whole) {
         return Some(smallest);
     }
     let threads = request.threads.unwrap_or(0);
@@ -36,15 +46,14 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let linearizable = claims.objects.first().and_then(|kind| {
         let certain = (!request.starts_empty).then(|| certain_reading(history));
         linearizable::minimize(certain.as_ref().unwrap_or(history), *kind, &options)
-            .filter(|part| is_beyond_doubt(when_written(part), request, verdict, &stop) || stop())
+            .filter(|part| is_beyond_doubt(when_written(part), whole) || stop())
     });
     // Reads of initial items alone show no violation, although they stay in a part that does.
     let is_initial = |it: &&Anomaly| it.evidence.doubted && UNCAUSED.contains(&it.kind.as_str());
     let initial = verdict.anomalies.iter().filter(is_initial).map(|it| identity(history, it));
     let initial: Vec<_> = initial.filter(|_| !claims.guarantees.is_empty()).collect();
-    let declares = declares_initial(history, request, verdict, &initial, &stop);
-    let mut smallest = linearizable
-        .unwrap_or_else(|| by_checks(history, request, verdict, (&initial, declares), &stop));
+    let declares = declares_initial(whole, &initial);
+    let mut smallest = linearizable.unwrap_or_else(|| by_checks(whole, &initial, declares));
     if declares {
         smallest.set_initial(smallest.initial().clone());
     }
@@ -54,13 +63,8 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
 
 /// Checks whether the smallest part says what the database held at first. In a part, any read can
 /// be the first. With the initial value, it still proves what it proves in the whole history.
-fn declares_initial(
-    history: &History,
-    request: &Request,
-    verdict: &Verdict,
-    initial: &[Identity],
-    stop: &(dyn Fn() -> bool + Sync),
-) -> bool {
+fn declares_initial(whole: Whole<'_>, initial: &[Identity]) -> bool {
+    let Whole { history, request, verdict, stop } = whole;
     let is_uncaused = |it: &Anomaly| UNCAUSED.contains(&it.kind.as_str());
     // Some checkers of workloads report older values only once the initial one is declared.
     let shows_no_more = || {
@@ -75,13 +79,8 @@ fn declares_initial(
 
 /// Shrinks a history by checking its parts. The `initial` anomalies alone do not make a part fail.
 /// Each part `declares` its initial value, or none does.
-fn by_checks(
-    history: &History,
-    request: &Request,
-    verdict: &Verdict,
-    (initial, declares): (&[Identity], bool),
-    stop: &(dyn Fn() -> bool + Sync),
-) -> History {
+fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History {
+    let Whole { history, request, verdict, stop } = whole;
     let claims = &request.claims;
     // Removing a write while keeping a read of its value also makes a history invalid, but by
     // new types of anomaly. So only those of the whole history count.
@@ -117,13 +116,13 @@ fn by_checks(
             && (guessed.is_none() || own_checker(&when_written(part)) == guessed)
             && (initial.is_empty() || smaller.anomalies.iter().any(is_certain))
             && smaller.anomaly_types.iter().all(is_known)
-            && totals(&smaller).all(|total| totals(verdict).any(|whole| whole == total))
+            && totals(&smaller).all(|total| totals(verdict).any(|it| it == total))
             && findings.all(|it| {
                 let it = identity(part, it);
                 let at = left.iter().position(|other| **other == it);
                 at.map(|at| left.swap_remove(at)).is_some()
             })
-            && is_beyond_doubt(written(part), request, verdict, stop)
+            && is_beyond_doubt(written(part), whole)
     };
     let first = verdict.anomalies.first();
     let mut evidence = first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default();
@@ -143,23 +142,18 @@ fn when_written(part: &History) -> History {
 /// Checks whether a part that fails does so in every reading, such as with its ties overlapping,
 /// and with a type of anomaly that is certain in the `whole` history. Objects name a violation
 /// after their operations, so its type may change.
-fn is_beyond_doubt(
-    mut part: History,
-    request: &Request,
-    whole: &Verdict,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> bool {
-    if request.starts_empty {
+fn is_beyond_doubt(mut part: History, whole: Whole<'_>) -> bool {
+    if whole.request.starts_empty {
         return true;
     }
     part.set_from_start();
-    let request = Request { source: None, ..request.clone() };
-    let (_, smaller) = check_until(&part, &request, stop);
+    let request = Request { source: None, ..whole.request.clone() };
+    let (_, smaller) = check_until(&part, &request, whole.stop);
     let certain = |verdict: &Verdict| -> BTreeSet<String> {
         let certain = verdict.anomalies.iter().filter(|it| !it.evidence.doubted);
         certain.map(|it| it.kind.clone()).collect()
     };
-    let kinds = certain(whole);
+    let kinds = certain(whole.verdict);
     let fits = |kind: &String| !request.claims.objects.is_empty() || kinds.contains(kind);
     smaller.valid == Valid::False && (kinds.is_empty() || certain(&smaller).iter().any(fits))
 }
@@ -199,12 +193,8 @@ fn totals(verdict: &Verdict) -> impl Iterator<Item = (&String, &Json)> {
 
 /// Returns a part that fails whatever its first reads found, if `verdict` blames such reads. In an
 /// excerpt, any read may have found an earlier value.
-fn despite_first_reads(
-    history: &History,
-    request: &Request,
-    verdict: &Verdict,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> Option<History> {
+fn despite_first_reads(whole: Whole<'_>) -> Option<History> {
+    let Whole { history, request, verdict, stop } = whole;
     let applies = !request.starts_empty && request.claims.guarantees.is_empty();
     let marked = applies.then(|| linearizable::original(history))?;
     let before = |it: &History| {
@@ -217,16 +207,19 @@ fn despite_first_reads(
     let remaining = Remaining::of(earlier, &certain);
     verdict.anomalies.iter().find(|anomaly| !remaining.has(history, anomaly))?;
     let proven = certain.anomalies.iter().filter(|it| remaining.has(earlier, it));
-    let culprits: Vec<_> = proven.map(|it| origins(earlier.ops_at(&it.ops))).collect();
+    let proven = proven.map(|it| earlier.ops_at(&it.ops));
+    let culprits: Vec<_> = proven.map(|ops| (origins(ops.clone()), assumed(ops))).collect();
     let fails = |part: &History| {
         let earlier = before(part);
         let reading = earlier.as_ref().unwrap_or(part);
         let smaller = run_checkers(reading, request, stop);
         let (kept, mut found) = (origins(part.ops()), smaller.anomalies.iter());
+        let old = assumed(reading.ops());
         // Without their writes, innocent operations show the same type of anomaly.
         let is_same = |it: &Anomaly| {
             let blamed = origins(reading.ops_at(&it.ops));
-            culprits.iter().any(|ops| ops.is_subset(&kept) && !ops.is_disjoint(&blamed))
+            let mut present = culprits.iter().filter(|(_, values)| values.is_subset(&old));
+            present.any(|(ops, _)| ops.is_subset(&kept) && !ops.is_disjoint(&blamed))
         };
         // Objects fail one by one, so the others vanish as the part shrinks.
         let remains = match request.claims.objects[..] {
@@ -236,7 +229,7 @@ fn despite_first_reads(
         smaller.valid == Valid::False
             && remains
             && keeps_writers(part, history, &request.claims)
-            && is_beyond_doubt(part.clone(), request, verdict, stop)
+            && is_beyond_doubt(part.clone(), whole)
     };
     let mut smallest = reduce::reduce(history, &verdict.anomalies.first()?.ops, stop, fails);
     smallest.set_from_start();
@@ -246,6 +239,12 @@ fn despite_first_reads(
 /// Returns the original indices of operations. Those that a reading has added have none.
 fn origins<'a>(ops: impl IntoIterator<Item = OpView<'a>>) -> BTreeSet<i64> {
     ops.into_iter().filter_map(|op| op.invoke.field("original-index")?.as_int()).collect()
+}
+
+/// Returns the keys and arguments of the operations that a reading has added.
+fn assumed<'a>(ops: impl IntoIterator<Item = OpView<'a>>) -> BTreeSet<KeyedValue<'a>> {
+    let added = ops.into_iter().filter(|op| op.invoke.field("original-index").is_none());
+    added.map(|op| (op.key(), None, op.input())).collect()
 }
 
 /// Returns the invocations whose arguments are in the lists that these operations returned.

@@ -50,14 +50,9 @@ pub(crate) enum FaultEvent {
 
 /// Returns the role of a nemesis event called `f`.
 pub(crate) fn fault_event(f: &str) -> FaultEvent {
-    for kind in FaultKind::ALL {
-        let [begin, end] = kind.events();
-        if f == begin {
-            return FaultEvent::Begins(kind.name().into());
-        }
-        if f == end {
-            return FaultEvent::Ends(kind.name().into());
-        }
+    if let Some((kind, begins)) = FaultKind::of_event(f) {
+        let kind = kind.name().into();
+        return if begins { FaultEvent::Begins(kind) } else { FaultEvent::Ends(kind) };
     }
     // In histories of other tools, any other `start-X` and `stop-X` count as a fault `X`.
     if let Some(kind) = f.strip_prefix("start-") {
@@ -284,11 +279,12 @@ pub(crate) fn during(windows: &[Window], begin: u64, end: u64) -> Vec<&Window> {
     windows.iter().filter(|window| window.begin <= end && window.end >= begin).collect()
 }
 
-/// Counts the faults by kind. A kind of the plan that never happened has the number 0.
+/// Counts the faults by kind. A kind of the plan that is not known to have happened has a 0.
 pub(crate) fn by_kind<'a>(windows: &'a [Window], plan: Option<&Plan>) -> BTreeMap<&'a str, usize> {
     let planned = plan.iter().flat_map(|plan| &plan.schedule);
     let mut counts: BTreeMap<_, _> = planned.map(|it| (it.action.kind().name(), 0)).collect();
-    windows.iter().map(|it| &it.kind).for_each(|kind| *counts.entry(kind).or_default() += 1);
+    let counted = windows.iter().filter(|it| it.certain || plan.is_none());
+    counted.for_each(|it| *counts.entry(&it.kind).or_default() += 1);
     counts
 }
 
