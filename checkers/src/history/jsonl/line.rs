@@ -10,13 +10,19 @@ use crate::value::{Name, Value};
 pub(super) const ABSENT: OpIndex = OpIndex(u32::MAX);
 
 /// Parses a line with or without its newline. Returns `None` if it is blank.
-pub(super) fn parse(line: &str, names: &mut Names) -> Result<Option<Event>, ReadErrorKind> {
+pub(super) fn parse<'a>(
+    line: &'a str,
+    scanner: &mut Scanner<'a>,
+    names: &mut Names,
+) -> Result<Option<Event>, ReadErrorKind> {
     let line = line.trim_start_matches('\u{feff}');
-    let text = line.strip_suffix('\n').unwrap_or(line);
-    if Scanner::new(text).peek().is_none() {
+    let whole = line.strip_suffix('\n');
+    scanner.start(whole.unwrap_or(line));
+    if scanner.peek().is_none() {
         return Ok(None);
     }
-    let fields = Fields::of(text, !line.ends_with('\n'), names)?;
+    let mut fields = Fields { torn_ends: whole.is_none(), ..Fields::default() };
+    fields.object(scanner, names)?;
     let missing = |field, expected| ReadErrorKind::Missing { field, expected };
     Ok(Some(Event {
         index: fields.index.map_or(ABSENT, OpIndex),
@@ -35,6 +41,8 @@ pub(super) fn parse(line: &str, names: &mut Names) -> Result<Option<Event>, Read
 /// The fields of an event that were found in an object.
 #[derive(Debug, Default)]
 struct Fields {
+    /// Whether an early end of the text means that the file was cut off.
+    torn_ends: bool,
     index: Option<u32>,
     time: Option<Nanos>,
     process: Option<Process>,
@@ -50,26 +58,51 @@ struct Fields {
 }
 
 impl Fields {
-    /// Parses the whole line. If `torn_ends` is set, an early end means that the file was cut off.
-    fn of(line: &str, torn_ends: bool, names: &mut Names) -> Result<Fields, ReadErrorKind> {
-        let (mut fields, mut scanner) = (Fields::default(), Scanner::new(line));
+    /// Parses the whole line.
+    fn object(
+        &mut self,
+        scanner: &mut Scanner<'_>,
+        names: &mut Names,
+    ) -> Result<(), ReadErrorKind> {
+        let torn_ends = self.torn_ends;
         let plain = |error| json_fault(error, None, torn_ends);
         scanner.need(b'{', "an object").map_err(plain)?;
         if !scanner.eat(b'}') {
             loop {
                 let field = scanner.key().map_err(plain)?;
-                let in_field = |error| json_fault(error, Some(&field), torn_ends);
-                if !fields.put(&field, scanner.value(1).map_err(in_field)?, names)? {
-                    return Err(ReadErrorKind::Duplicate { field: field.into_owned() });
-                }
+                self.field(&field, scanner, names)?;
                 if scanner.eat(b'}') {
                     break;
                 }
                 scanner.need(b',', "`,` or `}`").map_err(plain)?;
             }
         }
-        scanner.end().map_err(plain)?;
-        Ok(fields)
+        scanner.end().map_err(plain)
+    }
+
+    fn field(
+        &mut self,
+        field: &str,
+        scanner: &mut Scanner<'_>,
+        names: &mut Names,
+    ) -> Result<(), ReadErrorKind> {
+        // Most names are strings without escapes, which need no `Value`.
+        let word = match field {
+            "type" | "f" | "node" => scanner.plain_string(),
+            _ => None,
+        };
+        let fresh = match (field, word) {
+            ("type", Some(word)) => put(&mut self.kind, fields::kind_of(word)?),
+            ("f", Some(word)) => put(&mut self.f, names.get(word)),
+            ("node", Some(word)) => self.put_node(Some(names.get(word))),
+            _ => {
+                let value = scanner.value(1);
+                let value =
+                    value.map_err(|error| json_fault(error, Some(field), self.torn_ends))?;
+                self.put(field, value, names)?
+            }
+        };
+        if fresh { Ok(()) } else { Err(ReadErrorKind::Duplicate { field: field.to_string() }) }
     }
 
     /// Sets a field, and returns whether it was not set before.
@@ -83,10 +116,7 @@ impl Fields {
                 let f = value.as_str().ok_or_else(|| fields::wrong("f", F, &value))?;
                 put(&mut self.f, names.get(f))
             }
-            "node" => {
-                self.node = fields::node(&value, names)?;
-                !std::mem::replace(&mut self.node_seen, true)
-            }
+            "node" => self.put_node(fields::node(&value, names)?),
             "key" => put(&mut self.key, value),
             "value" => put(&mut self.value, value),
             "error" => put(&mut self.error, value),
@@ -96,6 +126,11 @@ impl Fields {
                 fresh
             }
         })
+    }
+
+    fn put_node(&mut self, node: Option<Name>) -> bool {
+        self.node = node;
+        !std::mem::replace(&mut self.node_seen, true)
     }
 }
 
