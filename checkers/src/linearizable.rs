@@ -44,7 +44,6 @@ mod variant;
 pub use call::Call;
 pub(crate) use describe::success;
 pub use describe::{CHECKER, counted};
-pub(crate) use guess::may_hide_empty_lists;
 pub use guess::{check_each, guess, has_rows};
 pub(crate) use initial::{filling, same_initial};
 pub use key::Algorithm;

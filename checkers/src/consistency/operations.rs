@@ -9,9 +9,7 @@
 
 use crate::FxMap;
 use crate::history::{EventType, History, OpIndex, OpView, Process};
-use crate::linearizable::{
-    may_hide_empty_lists, no_other_value, old_and_new, refusal, same_initial,
-};
+use crate::linearizable::{no_other_value, old_and_new, refusal, same_initial};
 use crate::transactions::{Action, KeyId, Outcome, Table, ValueId, outcome};
 use crate::value::Value;
 
@@ -47,9 +45,6 @@ impl Operations {
     /// Converts `read`, `write` and `cas`. An error names any other operation. Takes linear time.
     pub fn of(history: &History) -> Result<Operations, String> {
         same_initial(history)?;
-        if may_hide_empty_lists(history) {
-            return Err("a read of null may have found an empty list; record it as []".to_owned());
-        }
         let table = Table::with_initial(history.initial());
         let mut operations = Operations { table, ..Operations::default() };
         let mut rows: Vec<Row> = Vec::with_capacity(history.operations().len());

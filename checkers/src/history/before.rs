@@ -197,7 +197,8 @@ impl History {
         })
     }
 
-    /// Returns the elements that each list had at first, or `None` if there are other objects.
+    /// Returns the elements that each list had at first, or `None` if there are other objects. They
+    /// are split where a read ends, which may have come from a replica that lagged.
     fn earlier_elements(&self) -> Option<Vec<(Object<'_>, Value)>> {
         let (mut appended, mut reads) = (FxSet::default(), Vec::new());
         for (op, is_seen) in self.accessing_ops() {
@@ -210,15 +211,21 @@ impl History {
                 }
             }
         }
-        let mut earlier: BTreeMap<Object<'_>, &[Value]> = BTreeMap::new();
+        let mut earlier: BTreeMap<Object<'_>, (&[Value], BTreeSet<usize>)> = BTreeMap::new();
         for (group, key, elements) in reads {
             let count =
                 elements.iter().take_while(|it| !appended.contains(&(group, key, *it))).count();
-            if count > earlier.get(&(group, Some(key))).map_or(0, |known| known.len()) {
-                earlier.insert((group, Some(key)), &elements[..count]);
+            let (longest, ends) = earlier.entry((group, Some(key))).or_default();
+            if count > longest.len() {
+                *longest = &elements[..count];
             }
+            ends.extend([0, count]);
         }
-        Some(earlier.into_iter().map(|(list, elements)| (list, Value::list(elements))).collect())
+        let parts = earlier.iter().flat_map(|(list, (longest, ends))| {
+            let ranges = ends.iter().zip(ends.iter().skip(1));
+            ranges.map(|(from, to)| (*list, Value::list(&longest[*from..*to])))
+        });
+        Some(parts.collect())
     }
 
     /// Returns the values that the registers had at first, or `None` if there are other objects.
@@ -501,11 +508,10 @@ mod tests {
             let txn = |step: &str| ["invoke", "ok"].map(|kind| format!("0 {kind} txn - [{step}]"));
             let history = history_of(steps.flat_map(txn));
             let (assumed, value) = history.with_earlier_writes()?;
-            Some((value.to_string(), assumed.ops().next()?.input().to_string()))
+            Some(format!("{value}: {} {}", assumed.op(0).input(), assumed.op(1).input()))
         };
-        let appended = r#"[["append","x",1],["append","x",2]]"#;
-        let expected = Some(("[1,2]".to_owned(), appended.to_owned()));
-        assert_eq!(earlier([r#"["r","x",[1,2,4]]"#, r#"["r","x",[1]]"#]), expected);
+        let expected = r#"[1]: [["append","x",1]] [["append","x",2],["append","x",3]]"#;
+        assert_eq!(earlier([r#"["r","x",[1,2,3,4]]"#, r#"["r","x",[1]]"#]).unwrap(), expected);
         assert_eq!(earlier([r#"["r","x",[4,5]]"#, r#"["r","y",null]"#]), None);
     }
 

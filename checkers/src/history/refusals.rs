@@ -182,8 +182,9 @@ impl History {
         Some(self.with_events(events.into_iter()))
     }
 
-    /// Returns the default values that may mean a missing key, unless a read returned `null`.
-    /// A key may be missing after a delete, or if a `cas` expects `null` and nobody wrote that.
+    /// Returns the default values that may mean a missing key. A key may be missing after a delete,
+    /// or if a `cas` expects `null` and nobody wrote that. If a read returned `null`, only an empty
+    /// collection counts that was written but never read: Go and Cassandra return it as `null`.
     pub fn default_values(&self) -> BTreeSet<&Value> {
         let writes = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
         let mut deleted = BTreeMap::new();
@@ -197,10 +198,16 @@ impl History {
         };
         let read = || self.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());
         let creates = writes().any(|op| op.verb() == "cas" && expected(&op) == Some(&Value::Null));
-        if deleted.is_empty() && !creates || read().any(Value::is_null) {
+        let done = writes().filter(|op| op.outcome != EventType::Fail);
+        // For a list with appends, `[]` and `null` are the same anyway.
+        let has_lists = self.names().contains("append");
+        if read().any(Value::is_null) {
+            let is_hidden = !has_lists && !read().any(Value::is_empty_collection);
+            let written = done.map(|op| op.written());
+            return written.filter(|it| is_hidden && it.is_empty_collection()).collect();
+        } else if deleted.is_empty() && !creates {
             return BTreeSet::new();
         }
-        let done = writes().filter(|op| op.outcome != EventType::Fail);
         let (mut written, mut holders) = (BTreeMap::new(), BTreeSet::new());
         for op in done.filter(|op| op.written().is_default()) {
             holders.insert(op.written());
@@ -217,8 +224,6 @@ impl History {
         let is_lease = creates && read().next().is_none();
         // An empty text in a refusal is no message if it is also read.
         let empty = read().find(|it| it.as_str() == Some(""));
-        // For a list with appends, `[]` and `null` are the same anyway.
-        let has_lists = self.names().contains("append");
         let defaults = self.ops().filter_map(|op| {
             let detail = || op.complete?.error()?.as_list()?.get(1).filter(|it| Some(*it) == empty);
             let found = match op.verb() {

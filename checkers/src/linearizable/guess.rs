@@ -71,7 +71,7 @@ fn counters_and_sets(history: &History) -> Vec<ModelKind> {
     };
     let needs_set = |op: OpView<'_>| match op.verb() {
         "read" => op.output().is_some_and(|result| !result.is_null() && !result.has_error()),
-        _ => op.input().as_int().is_none() && !op.input().is_null(),
+        _ => !op.input().is_number() && !op.input().is_null(),
     };
     if history.ops().any(needs_counter) {
         vec![ModelKind::Counter]
@@ -160,17 +160,16 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
     if kinds == [ModelKind::Register, ModelKind::AppendList] && report.valid == Valid::True {
         return report;
     }
-    // The register's violation may be a null that means the empty list.
-    let is_list_certain = kinds.contains(&ModelKind::AppendList) && may_hide_empty_lists(history);
-    let differs = |it: &CheckerReport| it.valid != report.valid || is_list_certain;
-    let Some((other, second)) = reports.find(|(_, other)| differs(other)) else { return report };
+    let Some((other, second)) = reports.find(|(_, other)| other.valid != report.valid) else {
+        return report;
+    };
     // Each order of a lock with an owner is one of a mutex, too, and needs no search.
     let is_crowded_lock = kinds == [ModelKind::Mutex, ModelKind::OwnedLock]
         && report.why.as_ref().is_some_and(|why| why.contains(CROWDED));
     match (report.valid, second.valid) {
         (Valid::Unknown, Valid::True) if is_crowded_lock => return second,
         (Valid::Unknown, _) => return report,
-        (_, Valid::Unknown) | (Valid::False, Valid::False) => return second,
+        (_, Valid::Unknown) => return second,
         _ => {}
     }
     let is_open = history.initial().is_null() && !history.is_declared_empty();
@@ -186,15 +185,6 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
     let models = report.models.into_keys().map(|name| (name, Valid::Unknown)).collect();
     let CheckerReport { details, figures, .. } = report;
     CheckerReport { details, figures, models, ..CheckerReport::unknown(why) }
-}
-
-/// Returns whether reads may return null for the empty list: it is written, but never read.
-pub(crate) fn may_hide_empty_lists(history: &History) -> bool {
-    let is_empty = |it: &Value| matches!(it.as_list(), Some([]));
-    let found = || history.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());
-    history.ops().any(|op| op.verb() == "write" && is_empty(op.input()))
-        && found().any(Value::is_null)
-        && !found().any(is_empty)
 }
 
 /// Returns the objects that reads and writes may be about. A list or text without appends and a
@@ -215,16 +205,9 @@ fn registers(history: &History) -> Vec<ModelKind> {
             let value = if reads(&op) { found } else { Some(op.input()) };
             value.is_none_or(|it| it.kind() == initial.kind() || it.is_null() && may_be_null)
         };
-        let shows = |op: OpView<'_>| {
-            if reads(&op) {
-                op.output() == Some(initial)
-            } else {
-                *kind == ModelKind::AppendList && op.input() == initial
-            }
-        };
         history.ops().all(alike)
             && (*kind != ModelKind::Counter || history.ops().all(|op| reads(&op)))
-            && history.ops().any(shows)
+            && history.ops().any(|op| reads(&op) && op.output() == Some(initial))
     };
     let others = others.into_iter().filter(fits).map(|(kind, _)| kind);
     [ModelKind::Register].into_iter().chain(others).collect()

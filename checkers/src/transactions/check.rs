@@ -249,11 +249,11 @@ fn expect_certain_rows(
     stop: &Stop<'_>,
     check: &dyn Fn(&Table) -> CheckerReport,
 ) -> Result<(), String> {
-    let check = &|table: &Table| {
-        let rest = check(table);
-        expect_clean_reads(&rest, table, options, stop)
-            .map_or_else(CheckerReport::unknown, |()| rest)
-    };
+    let check = &|table: &Table| without_dirty_reads(check(table), table, options, stop);
+    let report = &without_dirty_reads(report.clone(), table, options, stop);
+    if report.valid != Valid::False {
+        return Err(UNLESS_DIRTY.into());
+    }
     // In a serial order, it makes no difference whether the delete of an absent row writes.
     let is_serial = options.anomalies.is_empty()
         && options.models.iter().all(|model| model.implies(Model::Serializable));
@@ -265,27 +265,28 @@ fn expect_certain_rows(
                    and read the row before each other delete.";
         return Err(why.into());
     }
-    expect_clean_reads(report, table, options, stop)
+    Ok(())
 }
 
-/// Fails if each violation in rows may be due to a dirty read that the options allow.
-fn expect_clean_reads(
-    report: &CheckerReport,
+/// Removes the violations in rows that may be due to a dirty read that the options allow.
+fn without_dirty_reads(
+    mut report: CheckerReport,
     table: &Table,
     options: &Options,
     stop: &Stop<'_>,
-) -> Result<(), String> {
+) -> CheckerReport {
     let forbidden = options.forbidden();
     // The inference of G0 allows for dirty reads, and a single transaction has no dependencies.
     let is_certain = |anomaly: &Anomaly| anomaly.kind.starts_with("G0") || anomaly.ops.len() < 2;
     if forbidden.contains(AnomalyKind::G1a) && forbidden.contains(AnomalyKind::G1b)
-        || report.anomalies.iter().any(is_certain)
+        || report.valid != Valid::False
     {
-        return Ok(());
+        return report;
     }
     let rows = closed_predicate::infer(table, options, stop);
     let is_doubted = |it: &Anomaly| stop.now() || rows.may_have_read_dirty(table, it, forbidden);
-    if report.anomalies.iter().all(is_doubted) { Err(UNLESS_DIRTY.into()) } else { Ok(()) }
+    report.anomalies.retain(|it| is_certain(it) || !is_doubted(it));
+    if report.anomalies.is_empty() { CheckerReport::unknown(UNLESS_DIRTY.into()) } else { report }
 }
 
 /// Returns whether all violations may need a writer of unknown outcome while dirty reads are

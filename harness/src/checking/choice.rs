@@ -15,7 +15,7 @@ use crate::usage::{usage_error, usage_error_from};
 use anyhow::{Result, ensure};
 use quorate_checkers::checker::{CAUSAL_REVERSE, Claims, SNAPSHOTS, TIMESTAMPS};
 use quorate_checkers::consistency;
-use quorate_checkers::history::History;
+use quorate_checkers::history::{History, OpView};
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{DecidedBy, Family, Model};
 use quorate_checkers::transactions::{
@@ -47,6 +47,12 @@ impl Request {
             (None, _) if requested.names_anything() => for_models(history, plan, requested)?,
             (None, _) => guess(history, requested)?,
         };
+        // Transactions can be called `read` and `write` too, as in `long-fork`.
+        let has_steps = |op: OpView<'_>| op.verb() == "read" && op.input().as_list().is_some();
+        if request.claims.objects.contains(&ModelKind::Register) && is_transactional(history) {
+            let why = "these reads are transactions; use a model such as --model serializable";
+            ensure!(!history.ops().any(has_steps), usage_error(why));
+        }
         // The user's rules for versions add to those that the promise of a run implies.
         if let Some(options) = &mut request.claims.transactions {
             options.keys.sequential |= requested.sequential_keys;

@@ -253,7 +253,10 @@ pub(super) fn substitute(
 fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
     let first = certain.anomalies.first()?;
     let is_assumed = |op: &OpView<'_>| op.complete.is_some_and(EventView::is_synthetic);
-    if first.kind == "G1b" && reading.ops_at(&first.ops).iter().any(is_assumed) {
+    let is_old_list = |op: &OpView<'_>| {
+        is_assumed(op) && accesses(op, op.input()).any(|it| it.0 == "append" && it.1.is_some())
+    };
+    if first.kind.starts_with('G') && reading.ops_at(&first.ops).iter().any(is_old_list) {
         return Some("The violation that remains: reads need different initial lists.".to_owned());
     }
     let finding = super::finding::finding(first);

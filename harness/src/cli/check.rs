@@ -302,7 +302,7 @@ fn options_of(
     };
     let named = given.models.iter().map(String::as_str).chain(promised.map(|it| it.name()));
     let mut models = named.collect::<Vec<_>>();
-    models.extend(shown.filter(|_| models.is_empty()));
+    models.extend(shown.filter(|_| models.iter().all(|it| *it == "linearizable")));
     let mut options = Vec::from_iter(workload.map(|it| format!("-w {it}")));
     options.extend(models.iter().map(|it| format!("--model {it}")));
     options.extend(given.anomalies.iter().map(|it| format!("--anomaly {it}")));
