@@ -124,8 +124,9 @@ fn wrapped_values(history: &History) -> Option<String> {
     let swaps = history.ops().filter(|op| op.verb() == "cas").map(|op| op.written());
     let is_blank = |it: &Value| it.is_null() || it.is_empty_collection() || it.as_str() == Some("");
     let stored: BTreeSet<_> = stores.chain(swaps).filter(|it| !is_blank(it)).collect();
-    // The step `r` returns one value, unless it reads a list that steps append to.
-    let reads_values = steps().any(|it| it.0 == "r") && steps().all(|it| it.0 != "append");
+    // A step reads one value, unless it reads a list that steps append to.
+    let reads_values = steps().any(|(f, key, _)| f == "r" || f == "read" && key.is_some())
+        && steps().all(|it| it.0 != "append");
     let may_list = !history.names().contains("cas") && !is_log(history) && !reads_values;
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
     let has_texts = has_appends && stored.iter().any(|it| it.as_str().is_some());

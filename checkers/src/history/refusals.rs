@@ -203,7 +203,8 @@ impl History {
         let has_lists = self.names().contains("append");
         if read().any(Value::is_null) {
             let is_hidden = !has_lists && !read().any(Value::is_empty_collection);
-            let written = done.map(|op| op.written());
+            let initial = writes().next().map(|_| self.initial());
+            let written = done.map(|op| op.written()).chain(initial);
             return written.filter(|it| is_hidden && it.is_empty_collection()).collect();
         } else if deleted.is_empty() && !creates {
             return BTreeSet::new();

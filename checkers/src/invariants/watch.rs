@@ -295,7 +295,6 @@ impl<'a> Store<'a> {
         if let Some(put) = self.puts.get(&revision) {
             let deletes = value.is_null() && asked(put).contains(&(key, value));
             if deletes && put.output().is_none() {
-                self.attempts.entry((key, value)).or_default().used += 1;
                 self.changes.insert(change, (value, *put));
                 return;
             }
@@ -322,11 +321,13 @@ impl<'a> Store<'a> {
             if is_whole && crashed.iter().all(|it| it.input() == put.input()) {
                 // Only this put or its retry made the change, so the other changes are known too.
                 self.puts.insert(revision, put);
-                // The deletion of a missing key is no change, so only a watch can show it.
-                for pair in asked(&put).into_iter().filter(|pair| !pair.1.is_null()) {
-                    let known = self.changes.insert((revision, pair.0), (pair.1, put));
-                    let is_new = known.is_none() && pair.0 != key;
+                for pair in asked(&put) {
+                    let is_new = pair.0 != key && !self.changes.contains_key(&(revision, pair.0));
                     self.attempts.entry(pair).or_default().used += usize::from(is_new);
+                    // The deletion of a missing key is no change, so only a watch can show it.
+                    if !pair.1.is_null() {
+                        self.changes.insert((revision, pair.0), (pair.1, put));
+                    }
                 }
             }
         }

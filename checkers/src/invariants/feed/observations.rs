@@ -18,6 +18,8 @@ pub struct Feed<'a> {
     pub views: Vec<View<'a>>,
     /// The appends that did not fail, in the same order.
     pub(crate) appends: Vec<Append<'a>>,
+    /// An append that failed, for each event that has one.
+    pub(super) failed: FxMap<i64, OpView<'a>>,
     /// The index in `appends` of each event.
     numbers: FxMap<i64, usize>,
 }
@@ -87,7 +89,12 @@ fn optional(value: Option<&Value>) -> Result<Option<i64>, Malformed> {
 impl<'a> Feed<'a> {
     pub(super) fn of(ops: impl Iterator<Item = OpView<'a>>) -> Result<Feed<'a>, String> {
         let mut feed = Feed::default();
-        for op in ops.filter(|op| op.outcome != EventType::Fail) {
+        for op in ops {
+            if op.outcome == EventType::Fail {
+                let event = op.input().get("event").and_then(Value::as_int);
+                feed.failed.extend(event.map(|event| (event, op)));
+                continue;
+            }
             feed.key = op.key();
             let (added, form) = match (op.f().as_str(), op.output()) {
                 ("append", _) if op.returned_error() => {
