@@ -184,7 +184,7 @@ impl History {
 
     /// Returns the default values that may mean a missing key. A key may be missing after a delete,
     /// or if a `cas` expects `null` and nobody wrote that. If a read returned `null`, only an empty
-    /// collection counts that was written but never read: Go and Cassandra return it as `null`.
+    /// collection counts that was given but never read: Go and Cassandra return it as `null`.
     pub fn default_values(&self) -> BTreeSet<&Value> {
         let writes = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
         let mut deleted = BTreeMap::new();
@@ -202,10 +202,11 @@ impl History {
         // For a list with appends, `[]` and `null` are the same anyway.
         let has_lists = self.names().contains("append");
         if read().any(Value::is_null) {
-            let is_hidden = !has_lists && !read().any(Value::is_empty_collection);
-            let initial = writes().next().map(|_| self.initial());
-            let written = done.map(|op| op.written()).chain(initial);
-            return written.filter(|it| is_hidden && it.is_empty_collection()).collect();
+            let old = done.clone().filter(|op| op.verb() == "cas").filter_map(|op| expected(&op));
+            let given = done.flat_map(|op| [op.written(), self.initial()]).chain(old);
+            let mut empty: BTreeSet<_> = given.filter(|it| it.is_empty_collection()).collect();
+            empty.retain(|it| !has_lists && read().all(|seen| seen != *it));
+            return empty;
         } else if deleted.is_empty() && !creates {
             return BTreeSet::new();
         }

@@ -262,8 +262,7 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let is_lock =
         has_token || may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
     let semaphore = !is_lock && history.ops().all(fits_semaphore) && (counts || empty || tries);
-    let is_unused = granted.is_none_or(|end| released.is_some_and(|begin| begin < end));
-    let has_permits = is_filled(history) || is_unused && history.initial().as_int().is_some();
+    let has_permits = is_filled(history) || !may_be_held && history.initial().as_int().is_some();
     let names_clients = history.ops().all(own) && !(tries && has_permits);
     // A client may also release a lock that it has failed to acquire.
     let may_clean_up = may_name_holders && release.is_some_and(|op| op.outcome == EventType::Info);

@@ -203,11 +203,13 @@ pub(super) fn stores_lists(history: &History) -> bool {
     };
     let inits =
         history.ops().filter(is_init).flat_map(|op| op.output().into_iter().chain([op.input()]));
-    // Without a write, the empty list may stand for a missing key, as among appends.
-    let reads_empty = values(&["r"]).any(|it| matches!(it.as_list(), Some([])));
-    let rows = inits.filter_map(Value::as_map).flatten().filter(|_| !reads_empty);
-    let mut stored = rows.map(|it| &it.1).chain(values(&["w", "insert"]));
-    stored.any(|it| it.as_list().is_some()) && values(&["append"]).next().is_none()
+    let rows = inits.filter_map(Value::as_map).flatten().map(|it| &it.1);
+    let lists: Vec<_> = rows.chain(values(&["w", "insert"])).filter_map(Value::as_list).collect();
+    // An empty list that nobody stored may mean a missing key, as it does among appends.
+    let is_unclear = has_initial_rows(history)
+        && lists.iter().all(|it| !it.is_empty())
+        && values(&["r"]).any(|it| matches!(it.as_list(), Some([])));
+    !lists.is_empty() && !is_unclear && values(&["append"]).next().is_none()
 }
 
 fn is_init(op: &OpView<'_>) -> bool {
