@@ -202,8 +202,9 @@ impl History {
         // For a list with appends, `[]` and `null` are the same anyway.
         let has_lists = self.names().contains("append");
         if read().any(Value::is_null) {
+            let initial = writes().next().map(|_| self.initial());
             let old = done.clone().filter(|op| op.verb() == "cas").filter_map(|op| expected(&op));
-            let given = done.flat_map(|op| [op.written(), self.initial()]).chain(old);
+            let given = done.map(|op| op.written()).chain(old).chain(initial);
             let mut empty: BTreeSet<_> = given.filter(|it| it.is_empty_collection()).collect();
             empty.retain(|it| !has_lists && read().all(|seen| seen != *it));
             return empty;

@@ -49,7 +49,7 @@ impl Request {
         };
         // Transactions can be called `read` and `write` too, as in `long-fork`.
         let has_steps = |op: OpView<'_>| op.verb() == "read" && op.input().as_list().is_some();
-        let is_single = |it: &ModelKind| matches!(it, ModelKind::Register | ModelKind::AppendList);
+        let is_single = |it: &ModelKind| *it != ModelKind::MultiRegister;
         if request.claims.objects.iter().any(is_single) && is_transactional(history) {
             let why = "these reads are transactions; use a model such as --model serializable";
             ensure!(!history.ops().any(has_steps), usage_error(why));
