@@ -65,8 +65,9 @@ pub use undeclared::undeclared;
 pub use variant::{Deadlines, Variant};
 
 use crate::model::Model;
-use meter::{Meter, SharedBudget};
+use meter::Meter;
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
+use std::sync::atomic::AtomicU64;
 
 /// The verdict on a list of calls.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,7 +134,7 @@ fn run<M: Model>(
         let why = Unknown::Input(format!("call {at} completes before it is invoked"));
         return Outcome::Unknown(why).into();
     }
-    let budget = SharedBudget::new(options);
+    let budget = AtomicU64::new(options.steps);
     search::search(model, calls, &[], &mut Meter::new(options, &budget, options.bytes), evidence)
 }
 

@@ -45,12 +45,12 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
         return Err("the initial value must be one list for all keys".to_owned());
     }
     let (mut appends, mut copies) = (appends(history), Copies::new());
-    if let Some(anomaly) = find(history, &appends, Repeats::Count, &mut copies, options)? {
+    if let Some(anomaly) = find(history, &appends, Some(&mut copies), options)? {
         return Ok(Some(anomaly));
     }
     if let Some((&(key, element), _)) = appends.iter().find(|(_, all)| all.len() > 1) {
         postpone_unread(history, &copies, &mut appends);
-        if find(history, &appends, Repeats::InOrder, &mut Copies::new(), options)?.is_some() {
+        if find(history, &appends, None, options)?.is_some() {
             return Err(format!(
                 "{element} was appended several times{}, so it is unclear which append a read saw",
                 on_key(key)
@@ -75,24 +75,16 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
     unclear.map_or(Ok(None), Err)
 }
 
-/// What is assumed about an element that was appended several times.
-#[derive(Clone, Copy, PartialEq)]
-enum Repeats {
-    /// Nothing; its copies are only counted.
-    Count,
-    /// The n-th copy in each read is that of its n-th append.
-    InOrder,
-}
-
-/// Returns the first violation under this assumption. Fills `copies` if they are counted.
+/// Returns the first violation. With `copies`, it assumes nothing about an element that was
+/// appended several times, and only counts its copies there. Without, it assumes that the n-th copy
+/// in each read is that of the n-th append.
 fn find<'a>(
     history: &'a History,
     appends: &Appends<'_>,
-    repeats: Repeats,
-    copies: &mut Copies<'a>,
+    mut copies: Option<&mut Copies<'a>>,
     options: &Options<'_>,
 ) -> Result<Option<Anomaly>, String> {
-    let table = match elements(history, appends, repeats, copies) {
+    let table = match elements(history, appends, copies.as_deref_mut()) {
         Ok(table) => table,
         Err(anomaly) => return Ok(Some(*anomaly)),
     };
@@ -123,7 +115,7 @@ fn find<'a>(
         in_time(options)?;
         let seen: Vec<Node> = registers.reads(read).iter().filter_map(|r| r.writer()).collect();
         let known: BTreeSet<Node> = seen.iter().copied().collect();
-        let own = copies.get(&op(read).position);
+        let own = copies.as_ref().and_then(|all| all.get(&op(read).position));
         let has = |element: &Value| own.and_then(|it| it.get(element)).copied().unwrap_or(0);
         let all = lists.get(&op(read).key()).into_iter().flatten().copied();
         let mut unseen: BTreeMap<&Value, Vec<OpView<'_>>> = BTreeMap::new();
@@ -200,8 +192,7 @@ fn postpone_unread<'a>(history: &'a History, copies: &Copies<'a>, appends: &mut 
 fn elements<'a>(
     history: &'a History,
     appends: &Appends<'_>,
-    repeats: Repeats,
-    copies: &mut Copies<'a>,
+    mut copies: Option<&mut Copies<'a>>,
 ) -> Result<Table, Box<Anomaly>> {
     let (_, initial) = filling(history, ModelKind::AppendList);
     let mut table = Table::default();
@@ -235,7 +226,7 @@ fn elements<'a>(
                     let text = format!("contains {element} more often than it was appended");
                     return Err(Box::new(violation("duplicated-element", op, all, &text)));
                 }
-                Some(_) if all.len() > 1 && repeats == Repeats::Count => {
+                Some(_) if let Some(copies) = copies.as_mut().filter(|_| all.len() > 1) => {
                     copies.entry(op.position).or_default().insert(element, count);
                     continue;
                 }

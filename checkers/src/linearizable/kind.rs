@@ -2,8 +2,10 @@
 
 crate::named_enum! {
     /// A type of object that a history can be checked against.
+    #[derive(Default)]
     pub enum ModelKind {
         /// `read`, `write` and `cas` of one value; initially `null`.
+        #[default]
         Register = "register",
         /// `append` of one element to a list, `read` of the whole list, `write` of a new list;
         /// initially empty.

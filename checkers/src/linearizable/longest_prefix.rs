@@ -6,13 +6,14 @@
 
 use super::key::{KeyContext, SharedFacts};
 use super::kind::ModelKind;
-use super::meter::{Meter, SharedBudget};
+use super::meter::Meter;
 use super::options::Options;
 use super::report::check_key;
 use super::{initial, minimize};
 use crate::evidence::Evidence;
 use crate::history::{History, KeyGroup};
 use crate::value::Value;
+use std::sync::atomic::AtomicU64;
 
 /// The memory limit of the search. Containers with many items have large states.
 const BYTES_MAX: usize = 256 << 20;
@@ -48,7 +49,7 @@ pub fn longest_prefix(
 
 /// Returns the evidence of the search, if it finishes and finds no order.
 fn searched(group: KeyGroup<'_>, kind: ModelKind, options: &Options<'_>) -> Option<Evidence> {
-    let (budget, shared) = (SharedBudget::new(options), &SharedFacts::default());
+    let (budget, shared) = (AtomicU64::new(options.steps), &SharedFacts::default());
     let meter = Meter::new(options, &budget, options.bytes);
     let history = group.history();
     let mut context =

@@ -6,21 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 /// The number of steps between two checks of the stop signal and the shared budget.
 const CHUNK: u64 = 1024;
 
-/// The budget of steps that all keys of a check share.
-pub(crate) struct SharedBudget {
-    left: AtomicU64,
-    total: u64,
-}
-
-impl SharedBudget {
-    pub(crate) fn new(options: &Options<'_>) -> SharedBudget {
-        SharedBudget { left: AtomicU64::new(options.steps), total: options.steps }
-    }
-}
-
 /// The steps and bytes used for one key.
 pub(crate) struct Meter<'a> {
-    budget: &'a SharedBudget,
+    /// What is left of `options.steps`, the budget that all keys of a check share.
+    budget: &'a AtomicU64,
     pub(crate) options: Options<'a>,
     pub(crate) bytes_max: usize,
     /// The limit on the steps of this key, whatever is left in the shared budget.
@@ -32,11 +21,7 @@ pub(crate) struct Meter<'a> {
 }
 
 impl<'a> Meter<'a> {
-    pub(crate) fn new(
-        options: &Options<'a>,
-        budget: &'a SharedBudget,
-        bytes_max: usize,
-    ) -> Meter<'a> {
+    pub(crate) fn new(options: &Options<'a>, budget: &'a AtomicU64, bytes_max: usize) -> Meter<'a> {
         Meter { budget, options: *options, bytes_max, steps_max: u64::MAX, reserved: 0, steps: 0 }
     }
 
@@ -60,15 +45,15 @@ impl<'a> Meter<'a> {
         if self.steps >= self.steps_max {
             return Err(Unknown::Steps(self.steps));
         }
-        let before = self.budget.left.update(Relaxed, Relaxed, |left| left.saturating_sub(CHUNK));
+        let before = self.budget.update(Relaxed, Relaxed, |left| left.saturating_sub(CHUNK));
         self.reserved = before.min(CHUNK);
-        if self.reserved == 0 { Err(Unknown::Steps(self.budget.total)) } else { Ok(()) }
+        if self.reserved == 0 { Err(Unknown::Steps(self.options.steps)) } else { Ok(()) }
     }
 }
 
 /// Returns the steps that were not used to the shared budget.
 impl Drop for Meter<'_> {
     fn drop(&mut self) {
-        self.budget.left.fetch_add(self.reserved, Relaxed);
+        self.budget.fetch_add(self.reserved, Relaxed);
     }
 }

@@ -173,9 +173,10 @@ pub fn original(history: &History) -> History {
 /// removed.
 type Grouping = fn(&History, ModelKind) -> Vec<Option<u32>>;
 
-struct Minimizer<'a, 'b> {
+#[derive(Default)]
+struct Minimizer<'a> {
     kind: ModelKind,
-    options: &'a Options<'b>,
+    options: Options<'a>,
     /// The number of checks left.
     checks: usize,
     best: History,
@@ -199,28 +200,16 @@ struct Minimizer<'a, 'b> {
 const DEPENDENT: [&str; 6] =
     ["thin-air-read", "aborted-read", "phantom", "lost", "contradictory-cas", "circular-cas"];
 
-impl<'a, 'b> Minimizer<'a, 'b> {
+impl<'a> Minimizer<'a> {
     fn new(
         best: History,
         kind: ModelKind,
-        options: &'a Options<'b>,
+        options: &Options<'a>,
         checks: usize,
         report: &CheckerReport,
     ) -> Self {
         let anomaly = report.anomalies.first().map(|anomaly| anomaly.kind.clone());
-        let (last, fails_earlier, needs_deadlines, kept, prefix) = Default::default();
-        Minimizer {
-            kind,
-            options,
-            checks,
-            best,
-            anomaly,
-            last,
-            fails_earlier,
-            needs_deadlines,
-            kept,
-            prefix,
-        }
+        Minimizer { kind, options: *options, checks, best, anomaly, ..Minimizer::default() }
     }
 
     /// Returns whether the checks or the time are used up.
@@ -234,7 +223,7 @@ impl<'a, 'b> Minimizer<'a, 'b> {
             return false;
         }
         self.checks -= 1;
-        let report = check(&part, self.kind, self.options);
+        let report = check(&part, self.kind, &self.options);
         let fails = self.is_alike(&report)
             && self.has_same_end(&part)
             && (!self.needs_deadlines || self.is_linearizable(&part))
@@ -287,7 +276,7 @@ impl<'a, 'b> Minimizer<'a, 'b> {
     fn without_end(&self, part: &History) -> CheckerReport {
         let before = part.events().iter().take(part.events().len().saturating_sub(1));
         let before = History::collect(before.map(EventView::to_event)).unwrap_or_default();
-        check(&before, self.kind, self.options)
+        check(&before, self.kind, &self.options)
     }
 
     /// Returns the original indices of the first anomaly in a report on the best history.

@@ -67,10 +67,7 @@ pub(super) fn counter_by_search(
 
 /// Returns the number of permits of an operation; 1 if it has no value.
 fn permits(op: &OpView<'_>) -> Result<u32, Unknown> {
-    let count = match op.input() {
-        Value::Null => Some(1),
-        other => other.as_int().and_then(|count| u32::try_from(count).ok()),
-    };
+    let count = delta(op).ok().and_then(|count| u32::try_from(count).ok());
     let count = count.filter(|count| *count > 0);
     count.ok_or_else(|| malformed_input(op, "a number of permits, or null for one"))
 }

@@ -5,7 +5,7 @@ use super::describe::{CHECKER, of_key, on_key};
 use super::key::{Algorithm, KeyContext, KeyReport, SharedFacts, undecided};
 use super::kind::ModelKind;
 use super::lock::with_tokens;
-use super::meter::{Meter, SharedBudget};
+use super::meter::Meter;
 use super::options::Options;
 use super::variant::{Deadlines, Variant};
 use super::{
@@ -18,6 +18,7 @@ use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
 
 /// The steps that each key may take before any key may take more.
 const FIRST_ROUND_STEPS: u64 = 1 << 18;
@@ -114,7 +115,7 @@ fn check_until(
     let lists = (kind == ModelKind::AppendString).then(|| strings::as_lists(history)).flatten();
     let history = lists.as_ref().map_or(history, |(lists, _)| lists);
     let partition = history.by_key();
-    let (budget, shared) = (SharedBudget::new(options), &SharedFacts::default());
+    let (budget, shared) = (AtomicU64::new(options.steps), &SharedFacts::default());
     let groups: Vec<KeyGroup<'_>> = partition.groups().collect();
     let decide = |at: usize, bytes: usize, steps_max: u64| {
         let mut meter = Meter::new(options, &budget, bytes);
@@ -130,11 +131,8 @@ fn check_until(
     let first = if groups.len() > 1 { FIRST_ROUND_STEPS } else { u64::MAX };
     let mut reports = in_parallel(options, all, |at, bytes| decide(at, bytes, first));
     if groups.len() > 1 && reports.iter().all(|report| report.outcome != Outcome::Violation) {
-        let long = |at: &usize| match &reports[*at].outcome {
-            Outcome::Unknown(why) => why.is_over_budget(),
-            _ => false,
-        };
-        let hard: Vec<usize> = (0..groups.len()).filter(long).collect();
+        let is_hard = |it: &Outcome| matches!(it, Outcome::Unknown(why) if why.is_over_budget());
+        let hard: Vec<_> = (0..groups.len()).filter(|at| is_hard(&reports[*at].outcome)).collect();
         let again = in_parallel(options, hard.clone(), |at, bytes| decide(at, bytes, u64::MAX));
         for (at, report) in hard.into_iter().zip(again) {
             reports[at] = report;

@@ -9,6 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// At most this many anomalies of each kind are reported, but all are counted.
 pub(super) const REPORTED_MAX: u64 = 16;
 
+/// The words for a change: in the past, in progress, and when it is done again.
+type Verbs = [&'static str; 3];
+pub(super) const WRITE: Verbs = ["wrote", "writing", "overwrite"];
+pub(super) const APPEND: Verbs = ["appended", "appending", "append more to"];
+
 /// One anomaly.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Finding {
@@ -95,15 +100,27 @@ impl Findings {
         self.kinds = self.kinds.or(counts_as);
     }
 
-    /// Counts a read that returned a value which it should not have. `rest` completes the
-    /// sentence about it; `writer` is the other transaction that takes part.
+    /// Counts a read that returned a value which it should not have. `writer` is the other
+    /// transaction that takes part. Only rows, not registers, can be wrongly read as absent.
     pub(super) fn add_read(
         &mut self,
         kind: AnomalyKind,
         shown: WrongRead<'_>,
         writer: Option<u32>,
-        rest: impl FnOnce() -> String,
+        verbs: Verbs,
     ) {
+        let [wrote, writing, overwrite] = verbs;
+        let by =
+            |txn| format!(", which {} {wrote}; but that transaction", shown.table.describe(txn));
+        let rest = || match (writer, kind) {
+            (Some(txn), AnomalyKind::G1a) => format!("{} aborted", by(txn)),
+            (Some(txn), _) => format!("{} went on to {overwrite} it", by(txn)),
+            (None, AnomalyKind::FutureRead) => format!(" before {writing} it"),
+            _ if shown.value == ValueId::NIL && verbs == WRITE => {
+                ", although the row always existed".to_owned()
+            }
+            _ => format!(", but no transaction {wrote} it"),
+        };
         self.add(kind, || shown.finding(writer, &rest()));
     }
 

@@ -274,10 +274,10 @@ impl Report<'_, '_> {
             holds.refute_weakly(self.table, &weak, self.stop);
         }
         let facts = (self.inference.facts)();
-        let steps = self.options.steps.min(STEPS_OTHERS);
+        let [few, many] = [STEPS_OTHERS, STEPS_REQUESTED].map(|max| self.options.steps.min(max));
         let (table, stop, snapshots) = (self.table, self.stop, OnceCell::new());
-        let mut possible = VersionOrderSearch { table, facts, snapshots, steps, stop };
-        let mut against = holds.decide_open(&possible, wanted.iter().copied(), whole);
+        let possible = VersionOrderSearch { table, facts, snapshots, stop };
+        let mut against = holds.decide_open(&possible, wanted.iter().copied(), few, whole);
         if !holds.open.is_empty() {
             if self.workload == Workload::ClosedPredicate {
                 let rows = closed_predicate::as_registers(table);
@@ -289,21 +289,17 @@ impl Report<'_, '_> {
                 !self.lacks_real_time(serial.forbids())
                     && wanted.iter().any(|model| model != serial && serial.implies(*model))
             });
-            against.extend(holds.decide_open(&possible, serial, whole));
+            against.extend(holds.decide_open(&possible, serial, few, whole));
             holds.open.clear();
-            possible.steps = self.options.steps.min(STEPS_REQUESTED);
-            against.extend(holds.decide_open(&possible, wanted.into_iter(), whole));
-            possible.steps = steps;
+            against.extend(holds.decide_open(&possible, wanted.into_iter(), many, whole));
         }
         // Some models have no rule, and hold only if a stronger one does.
         let stronger = Model::SnapshotIsolation;
         let lacks_rule = |it| holds.of(it) == Valid::Unknown && !holds.open.contains_key(&it);
         if requested.iter().any(|it| stronger.implies(*it) && lacks_rule(*it)) {
-            possible.steps = self.options.steps.min(STEPS_REQUESTED);
-            against.extend(holds.decide_open(&possible, [stronger].into_iter(), whole));
-            possible.steps = steps;
+            against.extend(holds.decide_open(&possible, [stronger].into_iter(), many, whole));
         }
-        against.extend(holds.decide_open(&possible, others.into_iter(), whole));
+        against.extend(holds.decide_open(&possible, others.into_iter(), few, whole));
         let named = self.options.named_kinds();
         let counts = |(model, anomaly): &(Model, Anomaly)| {
             requested.iter().any(|requested| requested.implies(*model))

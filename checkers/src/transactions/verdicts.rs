@@ -45,17 +45,13 @@ impl ModelVerdicts {
                 || shown.iter().any(|weaker| model.implies(*weaker))
         };
         let all = Family::Transactions.models();
-        let kept = |model: &Model| model.is_exact() && !broken(*model) && certain(*model);
-        let kept: Vec<_> = all.clone().filter(kept).map(|model| (model, Valid::True)).collect();
-        let verdict = |model: Model| {
-            if broken(model) {
-                return Valid::False;
-            }
-            let known = deduce(model, kept.iter().copied(), Model::implies);
-            known.map_or(Valid::Unknown, |(valid, _)| valid)
-        };
-        let verdicts = all.map(|model| (model, verdict(model))).collect();
-        ModelVerdicts { verdicts, open: BTreeMap::new() }
+        let verdict = |model| (model, if broken(model) { Valid::False } else { Valid::Unknown });
+        let verdicts = all.clone().map(verdict).collect();
+        let mut holds = ModelVerdicts { verdicts, open: BTreeMap::new() };
+        for model in all.filter(|model| model.is_exact() && !broken(*model) && certain(*model)) {
+            holds.note(model, Valid::True, Model::implies);
+        }
+        holds
     }
 
     /// Decides those of the given models that are still open, by whether any order of versions
@@ -65,6 +61,7 @@ impl ModelVerdicts {
         &mut self,
         possible: &VersionOrderSearch<'_>,
         models: impl Iterator<Item = Model>,
+        steps: u64,
         whole: bool,
     ) -> Vec<(Model, Anomaly)> {
         let mut against = Vec::new();
@@ -72,7 +69,7 @@ impl ModelVerdicts {
             if self.of(model) != Valid::Unknown || self.open.contains_key(&model) {
                 continue;
             }
-            let Some(found) = possible.holds(model) else { continue };
+            let Some(found) = possible.holds(model, steps) else { continue };
             let valid = found.valid();
             if let Some(why) = found.undecided {
                 self.open.insert(model, why);

@@ -40,17 +40,16 @@ pub(super) struct VersionOrderSearch<'a> {
     pub(super) facts: &'a VersionFacts,
     /// The same facts, arranged for models in which a transaction may write later than it reads.
     pub(super) snapshots: OnceCell<VersionFacts>,
-    /// The number of edges that may be visited for each model.
-    pub(super) steps: u64,
     pub(super) stop: &'a Stop<'a>,
 }
 
 impl VersionOrderSearch<'_> {
-    /// Decides whether a model holds; returns `None` if the model has no rule.
+    /// Decides whether a model holds; returns `None` if the model has no rule. `steps` is the
+    /// number of edges that may be visited.
     ///
     /// If a definition has two possible readings, the history must satisfy the stricter one for a
     /// yes, and violate the weaker one for a no.
-    pub(super) fn holds(&self, model: Model) -> Option<Conclusion> {
+    pub(super) fn holds(&self, model: Model, steps: u64) -> Option<Conclusion> {
         let Interpretations { strong, weak, doubt } = rules(model)?;
         let time = order_of_time(self.table, strong.kept);
         let facts = if strong.is_serial() {
@@ -58,7 +57,7 @@ impl VersionOrderSearch<'_> {
         } else {
             self.snapshots.get_or_init(|| self.facts.with_snapshots(self.table))
         };
-        let search_order = |rule: Rule| search(facts, &time, rule, self.steps, self.stop);
+        let search_order = |rule: Rule| search(facts, &time, rule, steps, self.stop);
         let gave_up = || Conclusion::unknown(format!("The search for a {model} order gave up."));
         let no = |proof: &[_]| Conclusion::of(vec![explain::impossible(self.table, model, proof)]);
         let inserts = self.facts.inserted_over

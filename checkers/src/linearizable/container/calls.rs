@@ -142,16 +142,11 @@ fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>
 /// Lets a crashed add end at its deadline if it must have happened: its item was found, and has no
 /// other add. Doubles all times, so that a deadline fits between two events.
 fn end_at_deadlines(context: &KeyContext<'_, '_>, calls: &mut [ContainerCall], items: usize) {
-    let mut uses = vec![(0, false); items];
-    for call in calls.iter() {
-        match call.action {
-            Action::Add(item) => uses[item as usize].0 += 1,
-            Action::Take(item) | Action::Peek(item) => uses[item as usize].1 = true,
-            Action::Empty | Action::TakeUnknown => {}
-        }
-    }
+    let [adds, takes, peeks] =
+        [Action::Add, Action::Take, Action::Peek].map(|action| count(calls, items, action));
+    let is_certain = |item: usize| adds[item] == 1 && takes[item] + peeks[item] > 0;
     for call in calls {
-        let happened = matches!(call.action, Action::Add(item) if uses[item as usize] == (1, true));
+        let happened = matches!(call.action, Action::Add(item) if is_certain(item as usize));
         let deadline = context.deadline(call.op as usize).filter(|_| happened);
         call.invoke *= 2;
         call.complete = deadline.map_or(call.complete.saturating_mul(2), |last| 2 * last + 1);
@@ -174,23 +169,26 @@ fn sort<'a>(items: &[&'a Value], calls: &mut [ContainerCall]) -> Vec<&'a Value> 
     order.into_iter().map(|item| items[item as usize]).collect()
 }
 
+/// Counts the calls of each item that have this `action`.
+pub(super) fn count(calls: &[ContainerCall], items: usize, action: fn(Item) -> Action) -> Vec<u32> {
+    let mut counts = vec![0; items];
+    let items = calls.iter().filter_map(|it| it.item().filter(|item| it.action == action(*item)));
+    items.for_each(|item| counts[item as usize] += 1);
+    counts
+}
+
 /// Returns the position of an operation whose result was never added, and may mean "no item", as -1
 /// or `"empty"` do. Such a result is an item if it is a positive integer, or if it has the type of
 /// an added item and other operations report an empty container in the usual way.
 fn unclear_take(calls: &[ContainerCall], items: &[&Value]) -> Option<u32> {
-    let mut added = vec![false; items.len()];
-    for call in calls {
-        if let Action::Add(item) = call.action {
-            added[item as usize] = true;
-        }
-    }
+    let adds = count(calls, items.len(), Action::Add);
     let kinds = LazyCell::new(|| {
-        let added = items.iter().zip(&added).filter(|(_, is_added)| **is_added);
+        let added = items.iter().zip(&adds).filter(|(_, adds)| **adds > 0);
         added.map(|(item, _)| item.kind()).collect::<BTreeSet<_>>()
     });
     let reports_empty = calls.iter().any(|call| call.action == Action::Empty);
     let is_item = |at: usize| {
-        added[at]
+        adds[at] > 0
             || matches!(items[at], Value::Int(1..)) && !kinds.iter().eq([&Value::str("").kind()])
             || reports_empty && kinds.contains(items[at].kind())
     };

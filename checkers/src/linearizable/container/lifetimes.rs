@@ -6,6 +6,7 @@
 
 use super::calls::{Action, ContainerCalls, Item, OPEN};
 use super::min_tree::MinTree;
+use crate::grouped::with_key;
 
 /// The index of a missing call.
 pub(super) const NONE: u32 = u32::MAX;
@@ -114,11 +115,8 @@ impl Lifetimes {
         }
         peeks.sort_unstable();
         let mut all = Vec::with_capacity(container.items.len());
-        let mut rest = peeks.as_slice();
-        for (item, (add, take)) in adds.into_iter().zip(takes).enumerate() {
-            let (own, others) = rest.split_at(rest.partition_point(|peek| peek.0 <= item as Item));
-            rest = others;
-            all.extend(lifetime(container, item as Item, (add, take), own)?);
+        for (item, calls) in (0..).zip(adds.into_iter().zip(takes)) {
+            all.extend(lifetime(container, item, calls, with_key(&peeks, &item))?);
         }
         Ok(Lifetimes { all, empties, peeks, unknown })
     }

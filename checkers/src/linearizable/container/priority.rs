@@ -10,6 +10,7 @@
 use super::calls::ContainerCalls;
 use super::lifetimes::{Contradiction, Lifetime, Lifetimes, NONE, present_at};
 use super::min_tree::MinTree;
+use crate::grouped::with_key;
 
 /// Checks the order of items.
 pub(super) fn order(
@@ -19,11 +20,8 @@ pub(super) fn order(
     // The number of greater items that are certainly present at each moment.
     let mut present = MinTree::new(&vec![0; container.ranks as usize + 1]);
     // Lifetimes and peeks are sorted by item, in ascending order.
-    let mut peeks = lifetimes.peeks.as_slice();
     for (at, lifetime) in lifetimes.all.iter().enumerate().rev() {
-        let (smaller, own) = peeks.split_at(peeks.partition_point(|peek| peek.0 < lifetime.item));
-        peeks = smaller;
-        let seen = own.iter().map(|(_, peek)| {
+        let seen = with_key(&lifetimes.peeks, &lifetime.item).iter().map(|(_, peek)| {
             let call = &container.calls[*peek as usize];
             (*peek, call.invoke.max(lifetime.add_after), call.complete)
         });

@@ -9,7 +9,7 @@
 //! it is the last take. Whenever a contradiction involves the item, the next one is tried. This can
 //! find a linearization, but no violation.
 
-use super::calls::{Action, ContainerCall, ContainerCalls, Item, OPEN};
+use super::calls::{Action, ContainerCall, ContainerCalls, Item, OPEN, count};
 use super::{by_lifetimes, explain::explain};
 use crate::history::OpView;
 use crate::linearizable::ModelKind;
@@ -19,18 +19,9 @@ use crate::verdict::Anomaly;
 /// The maximum number of attempts to match takes with adds.
 const ATTEMPTS_MAX: usize = 64;
 
-/// Counts the calls of each item that have this `action`.
-fn count(container: &ContainerCalls<'_>, action: fn(Item) -> Action) -> Vec<u32> {
-    let mut counts = vec![0; container.items.len()];
-    let items =
-        container.calls.iter().filter_map(|it| it.item().filter(|item| it.action == action(*item)));
-    items.for_each(|item| counts[item as usize] += 1);
-    counts
-}
-
 /// Returns the container without the items that were added more than once, if there are any.
 pub(super) fn unique_part<'a>(container: &ContainerCalls<'a>) -> Option<ContainerCalls<'a>> {
-    let counts = count(container, Action::Add);
+    let counts = count(&container.calls, container.items.len(), Action::Add);
     counts.iter().find(|count| **count > 1)?;
     let is_kept = |call: &&ContainerCall| call.item().is_none_or(|it| counts[it as usize] < 2);
     let calls = container.calls.iter().filter(is_kept).copied().collect();
@@ -42,7 +33,8 @@ pub(super) fn excess(
     context: &KeyContext<'_, '_>,
     container: &ContainerCalls<'_>,
 ) -> Option<Anomaly> {
-    let counts = count(container, Action::Add).into_iter().zip(count(container, Action::Take));
+    let all = |action: fn(Item) -> Action| count(&container.calls, container.items.len(), action);
+    let counts = all(Action::Add).into_iter().zip(all(Action::Take));
     let (item, (adds, takes)) = (0..).zip(counts).find(|(_, (adds, takes))| takes > adds)?;
     let calls = container.calls.iter().filter(|call| call.action == Action::Take(item));
     let ops: Vec<_> = calls.map(|call| context.op(call.op as usize)).collect();
@@ -63,7 +55,7 @@ pub(super) fn fit(
             adds[item as usize].push(index);
         }
     }
-    for (adds, takes) in adds.iter_mut().zip(count(container, Action::Take)) {
+    for (adds, takes) in adds.iter_mut().zip(count(calls, container.items.len(), Action::Take)) {
         adds.sort_by_key(|add| calls[*add].complete == OPEN);
         if adds.get(1).is_some_and(|add| calls[*add].complete == OPEN)
             && let taken @ 1.. = adds.len().min(takes as usize)

@@ -2,7 +2,7 @@
 
 use super::observations::{Expected, Observation};
 use super::{State, Universe, written};
-use crate::transactions::finding::{Finding, WrongRead, evidence};
+use crate::transactions::finding::{Finding, WRITE, WrongRead, evidence};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use serde_json::json;
@@ -109,14 +109,7 @@ impl Universe {
         }
         let value = observation.value();
         let shown = WrongRead { table, key: observation.key, value, reader: txn };
-        self.findings.add_read(kind, shown, writer, || match (writer, kind, value) {
-            (Some(writer), ..) => {
-                format!(", which {} wrote; but that transaction {but}", table.describe(writer))
-            }
-            (None, AnomalyKind::FutureRead, _) => " before writing it".to_owned(),
-            (None, _, ValueId::NIL) => ", although the row always existed".to_owned(),
-            (None, ..) => ", but no transaction wrote it".to_owned(),
-        });
+        self.findings.add_read(kind, shown, writer, WRITE);
     }
 
     /// Reports a wrong read by predicate. `by` is the only transaction that explains it, with the

@@ -145,9 +145,7 @@ fn simple(
     mut whys: Vec<DependencyKind>,
 ) -> Option<(Vec<u32>, Vec<DependencyKind>)> {
     while let Some((from, to)) = repeated(&txns) {
-        let inner = (txns[from..to].to_vec(), whys[from..to].to_vec());
-        txns.drain(from..to);
-        whys.drain(from..to);
+        let inner: (_, Vec<_>) = (txns.drain(from..to).collect(), whys.drain(from..to).collect());
         let good =
             |whys: &[DependencyKind]| matches!(Shape::of(whys), Shape::Single | Shape::Nonadjacent);
         if good(&inner.1) {

@@ -3,7 +3,7 @@
 use super::{Key, Lists, within};
 use crate::FxMap;
 use crate::transactions::access::{Access, Accesses};
-use crate::transactions::finding::{Finding, WrongRead, evidence};
+use crate::transactions::finding::{APPEND, Finding, WrongRead, evidence};
 use crate::transactions::kind::{AnomalyKind, KindSet};
 use crate::transactions::scratch::{NONE, Scratch};
 use crate::transactions::table::{Action, Outcome, TxnId, ValueId};
@@ -147,13 +147,14 @@ impl Key<'_> {
                 self.report_contradiction(access, Some(first), AnomalyKind::LostUpdate, lists);
             }
         }
+        let shown = |element| self.shown(access.txn, element);
         let other = |write: u32| self.writer(write).filter(|writer| *writer != access.txn);
         // Nearly all reads are prefixes without an aborted element and need no further check.
         let from = if prefix { self.aborted.min(elements.len()) } else { 0 };
         for element in &elements[from..] {
             let write = scratch.entry(*element).writer;
             if let Some(writer) = other(write).filter(|_| self.is_aborted(write)) {
-                self.report_read(AnomalyKind::G1a, self.shown(access.txn, *element), writer, lists);
+                lists.findings.add_read(AnomalyKind::G1a, shown(*element), Some(writer), APPEND);
                 break;
             }
         }
@@ -166,14 +167,13 @@ impl Key<'_> {
         if !whole.iter().take(initial.len()).map(|id| self.table.value(*id)).eq(initial) {
             self.report_beginning(access.txn, whole, lists);
         } else if let Some(garbage) = garbage {
-            let shown = self.shown(access.txn, elements[garbage]);
-            let rest = || ", but no transaction appended it".to_owned();
-            lists.findings.add_read(AnomalyKind::GarbageRead, shown, None, rest);
+            let garbage = shown(elements[garbage]);
+            lists.findings.add_read(AnomalyKind::GarbageRead, garbage, None, APPEND);
         }
         let Some(last) = elements.last() else { return };
         let write = scratch.entry(*last).writer;
         if let Some(writer) = other(write).filter(|_| self.intermediate[write as usize]) {
-            self.report_read(AnomalyKind::G1b, self.shown(access.txn, *last), writer, lists);
+            lists.findings.add_read(AnomalyKind::G1b, shown(*last), Some(writer), APPEND);
         }
     }
 
@@ -191,14 +191,6 @@ impl Key<'_> {
             txns: vec![reader],
             evidence: self.evidence(&[("expected", ValueId::NIL)]),
         });
-    }
-
-    fn report_read(&self, kind: AnomalyKind, shown: WrongRead<'_>, writer: u32, lists: &mut Lists) {
-        let but = if kind == AnomalyKind::G1a { "aborted" } else { "went on to append more to it" };
-        let rest = || {
-            format!(", which {} appended; but that transaction {but}", self.table.describe(writer))
-        };
-        lists.findings.add_read(kind, shown, Some(writer), rest);
     }
 
     /// Reports the elements that a read returned twice, each only once for all reads.
@@ -245,15 +237,11 @@ impl Key<'_> {
         counts_as: AnomalyKind,
         lists: &mut Lists,
     ) {
-        let other = match other {
-            Some(other) => self.table.list_read(other.action).map(|elements| (other.txn, elements)),
-            None => self.longest.map(|(reader, read)| (reader, self.table.list(read.list))),
-        };
-        let (Some(elements), Some((reader, others))) = (self.table.list_read(access.action), other)
-        else {
-            return;
-        };
         let table = self.table;
+        let read = |it: Access| (it.txn, table.list_read(it.action).unwrap_or_default());
+        let longest = self.longest.map(|(reader, read)| (reader, table.list(read.list)));
+        let Some((reader, others)) = other.map(read).or(longest) else { return };
+        let (_, elements) = read(access);
         let at = elements.iter().zip(others).take_while(|(a, b)| a == b).count();
         if at == elements.len().min(others.len()) {
             return; // Both show the same duplicate, which the version order omits.

@@ -2,7 +2,7 @@
 
 use super::Key;
 use crate::transactions::access::Access;
-use crate::transactions::finding::{Finding, Findings, internal};
+use crate::transactions::finding::{APPEND, Finding, Findings, internal};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::scratch::Scratch;
 use crate::transactions::table::{Action, ValueId};
@@ -108,8 +108,7 @@ fn future(
         };
         if shown {
             let read = key.shown(later.txn, element);
-            let rest = || " before appending it".to_owned();
-            return findings.add_read(AnomalyKind::FutureRead, read, None, rest);
+            return findings.add_read(AnomalyKind::FutureRead, read, None, APPEND);
         }
     }
 }

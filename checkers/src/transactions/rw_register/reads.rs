@@ -3,7 +3,7 @@
 use super::Registers;
 use super::key::Key;
 use crate::transactions::access::{Access, Accesses};
-use crate::transactions::finding::{Findings, WrongRead};
+use crate::transactions::finding::{Findings, WRITE, WrongRead};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::scratch::{NONE, Scratch};
 use crate::transactions::table::{Action, KeyId, Outcome, Table, ValueId};
@@ -42,26 +42,20 @@ fn check_read(
 ) {
     let (table, writer) = (key.table, scratch.entry(shown.value).writer);
     if writer == NONE {
-        return add_garbage(shown, findings);
+        return findings.add_read(AnomalyKind::GarbageRead, shown, None, WRITE);
     }
     let write = key.accesses[writer as usize];
     if write.txn == access.txn {
         if write.op > access.op {
-            let rest = || " before writing it".to_owned();
-            findings.add_read(AnomalyKind::FutureRead, shown, None, rest);
+            findings.add_read(AnomalyKind::FutureRead, shown, None, WRITE);
         }
         return;
     }
-    let written_and = |but: &str| {
-        format!(", which {} wrote; but that transaction {but}", table.describe(write.txn))
-    };
     if table.txns()[write.txn as usize].outcome == Outcome::Fail {
-        let rest = || written_and("aborted");
-        findings.add_read(AnomalyKind::G1a, shown, Some(write.txn), rest);
+        findings.add_read(AnomalyKind::G1a, shown, Some(write.txn), WRITE);
     }
     if key.intermediate[writer as usize] {
-        let rest = || written_and("went on to overwrite it");
-        findings.add_read(AnomalyKind::G1b, shown, Some(write.txn), rest);
+        findings.add_read(AnomalyKind::G1b, shown, Some(write.txn), WRITE);
     }
 }
 
@@ -95,7 +89,8 @@ pub(super) fn among_repeats(
             && !writes.contains_key(&value)
             && registers.committed.contains(*txn)
         {
-            add_garbage(WrongRead { table, key, value, reader: *txn }, &mut registers.findings);
+            let shown = WrongRead { table, key, value, reader: *txn };
+            registers.findings.add_read(AnomalyKind::GarbageRead, shown, None, WRITE);
         }
     }
     let updates = Accesses::runs(accesses).filter_map(|run| {
@@ -105,9 +100,4 @@ pub(super) fn among_repeats(
     });
     let describe = |value| (table.value_text(ValueId(value)), table.value_json(ValueId(value)));
     registers.findings.lost_updates(table, key, updates.collect(), describe);
-}
-
-fn add_garbage(shown: WrongRead<'_>, findings: &mut Findings) {
-    let rest = || ", but no transaction wrote it".to_owned();
-    findings.add_read(AnomalyKind::GarbageRead, shown, None, rest);
 }
