@@ -133,7 +133,7 @@ impl FaultActions for Injector {
     }
 
     async fn leader(&mut self) -> Option<NodeId> {
-        self.status_source.leader(&self.cluster.running()).await
+        self.status_source.leader(self.cluster.members(), &self.cluster.running()).await
     }
 
     async fn kill(&mut self, nodes: &[NodeId]) -> FaultOutcome {

@@ -119,13 +119,15 @@ impl StatusSource {
     }
 
     /// Returns the node that is hit by faults aimed at the leader. Waits up to [`LEADER_MAX`] if
-    /// there is none, such as during an election. Only the `running` nodes count, because the
-    /// log of one that is down or paused may still say that it leads.
-    pub(super) async fn leader(&self, running: &[NodeId]) -> Option<NodeId> {
+    /// there is none, such as during an election. The `running` members come first, because the log
+    /// of a paused one may still say that it leads. Without a failover, it really does.
+    pub(super) async fn leader(&self, members: &[NodeId], running: &[NodeId]) -> Option<NodeId> {
         let until = Instant::now() + LEADER_MAX;
         loop {
-            let answers = self.query(running).await;
-            let mut leader = world::leader_or_coordinator(&answers);
+            let answers = self.query(if self.is_slow() { members } else { running }).await;
+            let mut active = answers.clone();
+            active.retain(|node, _| running.contains(node));
+            let mut leader = [&active, &answers].into_iter().find_map(world::leader_or_coordinator);
             if leader.is_none() && (self.is_slow() || answers.is_empty()) {
                 let limit = if self.is_slow() { SLOW_RETRY_MAX } else { LEADER_MAX };
                 let silent = running.iter().copied().filter(|node| !answers.contains_key(node));
