@@ -91,6 +91,20 @@ fn read(world: &mut Processes, node: u16) -> Value {
     }
 }
 
+/// While a node is paused, the other two must talk to each other to serve a read. So each link
+/// carries a message, which is not so between two followers as long as one node remains the leader.
+fn each_node_is_paused(world: &mut Processes) {
+    for node in 1..=3 {
+        let pause = Pause { aim: Aim::Nodes(vec![NodeId(node)]) }.into();
+        let paused = Ok(json!([format!("n{node}")]));
+        assert_eq!(inject(world, &pause), paused);
+        assert!(inject(world, &pause).is_err(), "it is already paused");
+        assert_eq!(read(world, node % 3 + 1), json!(2), "two of three nodes continue");
+        assert_eq!(inject(world, &Action::End(FaultKind::Pause)), paused);
+        assert_eq!(read(world, node), json!(2));
+    }
+}
+
 /// If all messages are delayed, a write takes at least as long.
 fn messages_are_shaped(world: &mut Processes) {
     let all = Aim::Nodes((1..=3).map(NodeId).collect());
@@ -148,13 +162,7 @@ fn every_fault_can_be_injected_and_healed() {
     assert_eq!(started, json!(["n1", "n2", "n3"]));
     assert_eq!(read(&mut world, 3), json!(2), "what was acknowledged survives a power cut");
 
-    let one = Aim::Nodes(vec![NodeId(1)]);
-    assert_eq!(inject(&mut world, &Pause { aim: one.clone() }.into()), Ok(json!(["n1"])));
-    assert!(inject(&mut world, &Pause { aim: one }.into()).is_err(), "it is already paused");
-    assert_eq!(read(&mut world, 2), json!(2), "two of three nodes continue");
-    assert_eq!(inject(&mut world, &Action::End(FaultKind::Pause)), Ok(json!(["n1"])));
-    assert_eq!(read(&mut world, 1), json!(2));
-
+    each_node_is_paused(&mut world);
     messages_are_shaped(&mut world);
     clocks_are_wrong(&mut world, folder.path());
 
