@@ -60,8 +60,9 @@ pub fn other_results(history: &History) -> Vec<(History, String)> {
         );
         (reading, why)
     });
-    let deleted =
-        |it: &History| it.with_default_as_null().map(|(it, default)| (it, missing_key(&default)));
+    let deleted = |it: &History| {
+        it.with_default_as_null().map(|(reading, default)| (reading, missing_key(it, &default)))
+    };
     let mut results: Vec<_> = refused.collect();
     let open = |(it, why): &(History, String)| Some((it.with_refusals_open()?.0, why.clone()));
     results.extend(results.iter().filter_map(open).collect::<Vec<_>>());
@@ -75,11 +76,14 @@ pub fn other_results(history: &History) -> Vec<(History, String)> {
     results
 }
 
-/// Returns the advice for a `default` value that may mean a missing key.
-pub fn missing_key(default: &str) -> String {
-    format!(
-        "The history may be right if {default} means a missing key. Record a missing key as null"
-    )
+/// Returns the advice for one of the [`History::default_values`].
+pub fn missing_key(history: &History, default: &str) -> String {
+    let (meaning, advice) = if history.reads_null() {
+        ("is read as null", format!("Record a read of it as {default}"))
+    } else {
+        ("means a missing key", "Record a missing key as null".to_owned())
+    };
+    format!("The history may be right if {default} {meaning}. {advice}")
 }
 
 /// Returns the name, key and value of each step in the `value` of a transaction. Any other

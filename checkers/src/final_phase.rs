@@ -108,8 +108,10 @@ pub fn main_begin(history: &History) -> Nanos {
 /// Maelstrom have no event for this, but their final reads have the field `final?`.
 pub fn begin(history: &History) -> Option<EventView<'_>> {
     nemesis_events(history, FINAL_PHASE).next().or_else(|| {
-        let first = history.may_have_fields().then(|| history.ops().find(is_final))??;
-        history.events().get((first.invoke.index.0 as usize).checked_sub(1)?)
+        // No event precedes the first operation, so the next final read must do.
+        let mut later = history.ops().filter(|op| op.invoke.index.0 > 0);
+        let first = history.may_have_fields().then(|| later.find(is_final))??;
+        history.events().get(first.invoke.index.0 as usize - 1)
     })
 }
 

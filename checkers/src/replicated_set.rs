@@ -299,12 +299,7 @@ impl<'a> Set<'a> {
             } else if let Some(kind) = fate.fate.anomaly() {
                 let ops = fate::evidence(self, element, &fate);
                 let explain = || fate::explain(self, element, &fate);
-                // A smaller history must not lack an add that came too late, or failed.
-                let has_add = element.adds.first.or(element.adds.failed).is_some();
-                let is_marked = fate.fate == Fate::Unexpected && has_add;
-                let subject =
-                    if is_marked { &[element.value.clone()].into() } else { element.value };
-                findings.add_about(kind, (self.key, subject), ops, explain);
+                findings.add_about(kind, (self.key, element.value), ops, explain);
             }
             tally.count(self, element, &fate);
         }

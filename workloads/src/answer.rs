@@ -145,9 +145,11 @@ fn is_refusal(workload: &str, sent: &Invocation, returned: &Value) -> bool {
         || sent.f.as_str() == "remove" && has("modifiedCount modified_count", 0);
     // A bulk write returns all counts, and most of them are 0.
     let count = |it: &str| has(&format!("{it}Count {it}_count"), 1);
-    let has_effect = ["inserted", "modified", "deleted", "upserted"].into_iter().any(count)
-        || returned.get("upserted_id").is_some_and(|it| !it.is_null());
-    let is_zero = is_zero || is_idle && !has_effect;
+    let has_effect = || {
+        ["inserted", "modified", "deleted", "upserted"].into_iter().any(count)
+            || returned.get("upserted_id").is_some_and(|it| !it.is_null())
+    };
+    let is_zero = is_zero || is_idle && !has_effect();
     matches!(status.as_str(), "false" | "f") || counts && is_zero
 }
 

@@ -27,7 +27,7 @@ impl History {
     /// lacked their invocations.
     pub fn lacks_beginning(&self) -> bool {
         let first = self.events().iter().find(|event| !event.is_synthetic());
-        let index = first.and_then(|event| event.field(super::ORIGINAL_INDEX)?.as_int());
+        let index = first.and_then(super::EventView::original_index);
         let made_up = self.ops().filter(OpView::lacks_invocation).count();
         let is_marked = self.declared(super::EXCERPT) == Some(&Value::Bool(true));
         let begins_late = (is_marked || index > Some(1)) && !self.is_marked_complete();

@@ -111,7 +111,7 @@ impl History {
             return true;
         }
         let events = self.events();
-        let index = |event: Option<EventView<'_>>| event?.field(ORIGINAL_INDEX)?.as_int();
+        let index = |event: Option<EventView<'_>>| event?.original_index();
         let Some(last) = index(events.last()) else { return false };
         let added = events.iter().take_while(|event| event.is_synthetic()).count();
         let first = index(events.get(added));

@@ -32,6 +32,11 @@ impl<'a> EventView<'a> {
         original.map_or(i128::from(self.time().0), i128::from)
     }
 
+    /// Returns the index that it had in its file or in a longer history, if that was noted.
+    pub fn original_index(self) -> Option<i64> {
+        self.field(super::ORIGINAL_INDEX)?.as_int()
+    }
+
     /// Returns whether its time was measured. Less than 10 ns per event only show the order.
     pub(crate) fn is_timed(self) -> bool {
         self.time().0 > 10 * (u64::from(self.index.0) + 1)

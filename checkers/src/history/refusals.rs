@@ -54,7 +54,7 @@ impl History {
     pub fn with_refusals_open(&self) -> Option<(History, OpView<'_>)> {
         let adds = |op: &OpView<'_>| ADDS.contains(&op.verb());
         // A delete has no argument, and nothing to refuse.
-        let sets = |op: &OpView<'_>| matches!(op.verb(), "write" | "cas") && !op.input().is_null();
+        let sets = |op: &OpView<'_>| is_write(op) && !op.input().is_null();
         let updates = || self.ops().filter(|op| adds(op) || sets(op));
         let has_status = |op: &OpView<'_>| {
             let is_status = |it: &Value| {
@@ -182,11 +182,38 @@ impl History {
         Some(self.with_events(events.into_iter()))
     }
 
-    /// Returns the default values that may mean a missing key. A key may be missing after a delete,
-    /// or if a `cas` expects `null` and nobody wrote that. If a read returned `null`, only an empty
-    /// collection counts that was given but never read: Go and Cassandra return it as `null`.
+    /// Returns whether a read returned `null`.
+    pub(crate) fn reads_null(&self) -> bool {
+        self.results_of_reads().any(Value::is_null)
+    }
+
+    fn results_of_reads(&self) -> impl Iterator<Item = &Value> {
+        self.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output())
+    }
+
+    /// Returns the values that the client may not tell from `null`.
     pub fn default_values(&self) -> BTreeSet<&Value> {
-        let writes = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
+        if self.reads_null() { self.unread_empty_values() } else { self.values_of_missing_keys() }
+    }
+
+    /// Returns the empty collections that were given but never read. Go and Cassandra return them
+    /// as `null`. For a list with appends, the two are the same anyway.
+    fn unread_empty_values(&self) -> BTreeSet<&Value> {
+        let writes = || self.ops().filter(is_write);
+        let done = writes().filter(|op| op.outcome != EventType::Fail);
+        let old = done.clone().filter(|op| op.verb() == "cas").filter_map(|op| expected(&op));
+        let initial = writes().next().map(|_| self.initial());
+        let given = done.map(|op| op.written()).chain(old).chain(initial);
+        let mut empty: BTreeSet<_> = given.filter(|it| it.is_empty_collection()).collect();
+        let has_lists = self.names().contains("append");
+        empty.retain(|it| !has_lists && self.results_of_reads().all(|seen| seen != *it));
+        empty
+    }
+
+    /// Returns the default values that may mean a missing key. A key may be missing after a delete,
+    /// or if a `cas` expects `null` and nobody wrote that.
+    fn values_of_missing_keys(&self) -> BTreeSet<&Value> {
+        let writes = || self.ops().filter(is_write);
         let mut deleted = BTreeMap::new();
         for op in writes().filter(|op| op.written().is_null() && op.outcome != EventType::Fail) {
             deleted.entry(op.key()).or_insert(op.invoke.time());
@@ -196,19 +223,11 @@ impl History {
             let end = op.complete.filter(|_| op.outcome != EventType::Info && *is_timed);
             deleted.get(&op.key()).is_some_and(|at| end.is_none_or(|end| *at <= end.time()))
         };
-        let read = || self.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());
         let creates = writes().any(|op| op.verb() == "cas" && expected(&op) == Some(&Value::Null));
         let done = writes().filter(|op| op.outcome != EventType::Fail);
         // For a list with appends, `[]` and `null` are the same anyway.
         let has_lists = self.names().contains("append");
-        if read().any(Value::is_null) {
-            let initial = writes().next().map(|_| self.initial());
-            let old = done.clone().filter(|op| op.verb() == "cas").filter_map(|op| expected(&op));
-            let given = done.map(|op| op.written()).chain(old).chain(initial);
-            let mut empty: BTreeSet<_> = given.filter(|it| it.is_empty_collection()).collect();
-            empty.retain(|it| !has_lists && read().all(|seen| seen != *it));
-            return empty;
-        } else if deleted.is_empty() && !creates {
+        if deleted.is_empty() && !creates {
             return BTreeSet::new();
         }
         let (mut written, mut holders) = (BTreeMap::new(), BTreeSet::new());
@@ -224,9 +243,9 @@ impl History {
             write.is_some_and(|end| *end < Some(op.invoke.index) && *is_timed)
         };
         // In a lease, `null` is the missing key, and 0 is a holder like any other.
-        let is_lease = creates && read().next().is_none();
+        let is_lease = creates && self.results_of_reads().next().is_none();
         // An empty text in a refusal is no message if it is also read.
-        let empty = read().find(|it| it.as_str() == Some(""));
+        let empty = self.results_of_reads().find(|it| it.as_str() == Some(""));
         let defaults = self.ops().filter_map(|op| {
             let detail = || op.complete?.error()?.as_list()?.get(1).filter(|it| Some(*it) == empty);
             let found = match op.verb() {
@@ -462,6 +481,10 @@ impl History {
         }
         texts().filter(|(_, text)| counts.contains_key(text)).collect()
     }
+}
+
+fn is_write(op: &OpView<'_>) -> bool {
+    matches!(op.verb(), "write" | "cas")
 }
 
 /// Returns the value that a `cas` expects.

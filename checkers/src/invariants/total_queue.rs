@@ -250,8 +250,7 @@ impl<'a> Queue<'a> {
                 let explain =
                     || format!("Message {value}{} was delivered {when} sent.", of_key(self.key));
                 let ops = sent.iter().take(1).chain([first]).copied();
-                let subject = (self.key, &Value::list([value.clone(), when.into()]));
-                findings.add_about("unexpected", subject, ops, explain);
+                findings.add_about("unexpected", (self.key, value), ops, explain);
             } else if initial + acknowledged > 0 {
                 let ends = never_delivered(initial, sent, taken);
                 missing.extend(ends.into_iter().map(|end| (end, number)));
@@ -322,18 +321,16 @@ impl<'a> Queue<'a> {
             // A smaller history must keep the operations that may have taken this message.
             let (value, held) = (self.values[*number], there - lost);
             let subject = if held > 0 { &[value.clone(), held.into()].into() } else { value };
-            findings.add_about("lost", (self.key, subject), ops, || {
-                let doubt = match held {
-                    0 => String::new(),
-                    _ => format!(
-                        " Operations without a result can explain only {held} of {there} such \
-                         messages."
-                    ),
-                };
-                format!(
+            findings.add_about("lost", (self.key, subject), ops, || match held {
+                0 => format!(
                     "Message {value}{of} was {origin} but never delivered, although the queue was \
-                     empty later.{doubt}"
-                )
+                     empty later."
+                ),
+                _ => format!(
+                    "Of {there} messages{of} that were never delivered, such as {value}, \
+                     operations without a result can explain only {held}. The queue was empty \
+                     later."
+                ),
             });
         }
         if there > lost {

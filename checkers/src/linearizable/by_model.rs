@@ -93,7 +93,14 @@ pub(crate) fn interval(group: &KeyGroup<'_>, at: u32) -> (u32, Option<u32>) {
 /// Describes an operation that a model does not have.
 pub(crate) fn unsupported(op: &OpView<'_>, object: &str) -> Unknown {
     let (f, input, index) = (op.f(), op.input(), op.invoke.index);
-    Unknown::Input(format!("`{f} {input}` at index {index} is not an operation of {object}"))
+    let advice = match f.as_str() {
+        "drain" => "; check it with --workload queue",
+        "init" => "; record it as a write",
+        _ => "",
+    };
+    Unknown::Input(format!(
+        "`{f} {input}` at index {index} is not an operation of {object}{advice}"
+    ))
 }
 
 /// Describes an operation with an invalid argument.

@@ -373,7 +373,7 @@ impl<'a> Minimizer<'a> {
 }
 
 fn original_index(event: EventView<'_>) -> i64 {
-    event.field(ORIGINAL_INDEX).and_then(Value::as_int).unwrap_or(-1)
+    event.original_index().unwrap_or(-1)
 }
 
 /// Returns whether a value of a register is written twice, or a `cas` is refused without one.

@@ -21,9 +21,7 @@
 //! numbers contradict the number of clients.
 
 use crate::final_phase;
-use crate::history::{
-    EventType, EventView, History, ORIGINAL_INDEX, ORIGINAL_TIME, OpIndex, OpView, Process,
-};
+use crate::history::{EventType, EventView, History, ORIGINAL_TIME, OpIndex, OpView, Process};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -156,7 +154,7 @@ impl Deadlines {
 /// Returns whether a history lacks some events of a longer one.
 fn is_part(history: &History) -> bool {
     // Indices that merely count from 1 end at the number of events.
-    let end = history.events().last().and_then(|it| it.field(ORIGINAL_INDEX)?.as_int());
+    let end = history.events().last().and_then(EventView::original_index);
     let end = end.and_then(|index| usize::try_from(index).ok());
     end > Some(history.events().len()) || history.has_gaps()
 }

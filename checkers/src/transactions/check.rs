@@ -162,11 +162,13 @@ fn try_check(
         })
     };
     let mut report = check(&table, &options);
-    if report.valid == Valid::False
-        && let Err(why) =
-            expect_certain(&report, &table, workload, &options, stop, &|it| check(it, &options))
-    {
-        report = CheckerReport::unknown(if stop.has_stopped() { LATE.into() } else { why });
+    if report.valid == Valid::False {
+        let check = |table: &Table| check(table, &options);
+        match expect_certain(&report, &table, workload, &options, stop, &check) {
+            Ok(certain) => keep_certain(&mut report, &certain),
+            Err(_) if stop.has_stopped() => report = CheckerReport::unknown(LATE.into()),
+            Err(why) => report = CheckerReport::unknown(why),
+        }
     }
     // Lists show their order without a rule, so a rule is a further claim. Linearizability is
     // local: it holds for all keys if the single micro-operations are strictly serializable.
@@ -193,8 +195,21 @@ fn try_check(
     Ok(report)
 }
 
-/// Fails if a violation depends on something that the history does not show. `check` checks
-/// another table with the same options. Each doubt concerns what the earlier ones have left.
+/// Removes the anomalies that are not among the `certain` ones, if any is.
+fn keep_certain(report: &mut CheckerReport, certain: &[Anomaly]) {
+    let is_certain = |it: &Anomaly| certain.iter().any(|one| one.ops == it.ops);
+    let Some(first) = report.anomalies.iter().find(|it| is_certain(it)) else { return };
+    report.why = Some(first.explanation.clone());
+    for doubted in report.anomalies.extract_if(.., |it| !is_certain(it)) {
+        if let Some(count @ 2..) = report.figures.found.get_mut(doubted.kind.as_str()) {
+            *count -= 1;
+        }
+    }
+}
+
+/// Fails if each violation depends on something that the history does not show. Otherwise returns
+/// those that do not, or none if nothing is in doubt. `check` checks another table with the same
+/// options. Each doubt concerns what the earlier ones have left.
 fn expect_certain(
     report: &CheckerReport,
     table: &Table,
@@ -202,7 +217,7 @@ fn expect_certain(
     options: &Options,
     stop: &Stop<'_>,
     check: &dyn Fn(&Table) -> CheckerReport,
-) -> Result<(), String> {
+) -> Result<Vec<Anomaly>, String> {
     let recheck = |table: &Table, why: &str| {
         let rest = check(table);
         if rest.valid == Valid::False { Ok(rest) } else { Err(why.to_owned()) }
@@ -234,11 +249,14 @@ fn expect_certain(
         if !disputed.is_empty() || stop.has_stopped() {
             let why = "Some reads of a list show a cycle, but others show another order of the \
                        same appends. Either may have been dirty reads.";
-            recheck(&table.without_reads(|op| disputed.binary_search(&op.key).is_ok()), why)?;
+            let undisputed = table.without_reads(|op| disputed.binary_search(&op.key).is_ok());
+            rest = Some(recheck(&undisputed, why)?);
         }
     }
-    let has_rows = workload == Workload::ClosedPredicate;
-    if has_rows { expect_certain_rows(report, table, options, stop, check) } else { Ok(()) }
+    if workload == Workload::ClosedPredicate {
+        return expect_certain_rows(report, table, options, stop, check);
+    }
+    Ok(rest.map(|it| it.anomalies).unwrap_or_default())
 }
 
 /// Fails if each violation in rows may be due to dirty reads, or to deletes that found no row.
@@ -248,7 +266,7 @@ fn expect_certain_rows(
     options: &Options,
     stop: &Stop<'_>,
     check: &dyn Fn(&Table) -> CheckerReport,
-) -> Result<(), String> {
+) -> Result<Vec<Anomaly>, String> {
     let check = &|table: &Table| without_dirty_reads(check(table), table, options, stop);
     let report = &without_dirty_reads(report.clone(), table, options, stop);
     if report.valid != Valid::False {
@@ -265,7 +283,7 @@ fn expect_certain_rows(
                    and read the row before each other delete.";
         return Err(why.into());
     }
-    Ok(())
+    Ok(report.anomalies.clone())
 }
 
 /// Removes the violations in rows that may be due to a dirty read that the options allow.
@@ -280,6 +298,7 @@ fn without_dirty_reads(
     let is_certain = |anomaly: &Anomaly| anomaly.kind.starts_with("G0") || anomaly.ops.len() < 2;
     if forbidden.contains(AnomalyKind::G1a) && forbidden.contains(AnomalyKind::G1b)
         || report.valid != Valid::False
+        || report.anomalies.iter().all(is_certain)
     {
         return report;
     }

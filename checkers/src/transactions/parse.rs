@@ -206,9 +206,13 @@ pub(super) fn stores_lists(history: &History) -> bool {
     let rows = inits.filter_map(Value::as_map).flatten().map(|it| &it.1);
     let lists: Vec<_> = rows.chain(values(&["w", "insert"])).filter_map(Value::as_list).collect();
     // An empty list that nobody stored may mean a missing key, as it does among appends.
-    let is_unclear = has_initial_rows(history)
-        && lists.iter().all(|it| !it.is_empty())
-        && values(&["r"]).any(|it| matches!(it.as_list(), Some([])));
+    let mut results = history.ops().filter_map(|op| op.output()?.as_list()).flatten();
+    let is_empty = |step: &Value| match step.as_list() {
+        Some([f, _, list]) => f.as_str() == Some("r") && matches!(list.as_list(), Some([])),
+        _ => false,
+    };
+    let is_unclear =
+        has_initial_rows(history) && lists.iter().all(|it| !it.is_empty()) && results.any(is_empty);
     !lists.is_empty() && !is_unclear && values(&["append"]).next().is_none()
 }
 

@@ -13,6 +13,7 @@ use super::{ModelOptions, Request, models};
 use crate::plan::Plan;
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::{Result, ensure};
+use quorate_checkers::ambiguity::accesses;
 use quorate_checkers::checker::{CAUSAL_REVERSE, Claims, SNAPSHOTS, TIMESTAMPS};
 use quorate_checkers::consistency;
 use quorate_checkers::history::{History, OpView};
@@ -48,7 +49,12 @@ impl Request {
             (None, _) => guess(history, requested)?,
         };
         // Transactions can be called `read` and `write` too, as in `long-fork`.
-        let has_steps = |op: OpView<'_>| op.verb() == "read" && op.input().as_list().is_some();
+        let has_steps = |op: OpView<'_>| {
+            let mut steps = accesses(&op, op.output().unwrap_or(op.input()));
+            op.verb() == "read" && op.input().as_list().is_some()
+                || matches!(op.verb(), "read" | "write")
+                    && steps.any(|it| matches!(it, ("r" | "read", Some(_), _)))
+        };
         let is_single = |it: &ModelKind| *it != ModelKind::MultiRegister;
         if request.claims.objects.iter().any(is_single) && is_transactional(history) {
             let why = "these reads are transactions; use a model such as --model serializable";
@@ -296,6 +302,11 @@ fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Erro
         return usage_error(
             "`causal` cannot be checked for these transactions; try `causal-cerone`",
         );
+    } else if name == "causal"
+        && linearizable::guess(history) == [ModelKind::AppendList]
+        && history.names().contains("write")
+    {
+        return usage_error("`causal` cannot be checked for lists that are written as a whole");
     }
     let other = if linearizable::has_rows(history) {
         "reads that return lists of rows".to_owned()

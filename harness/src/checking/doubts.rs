@@ -428,7 +428,7 @@ fn earlier_writes(history: &History, claims: &Claims) -> Option<(History, String
     let lists = || is_register.then(|| history.with_earlier_lists()).flatten();
     let (assumed, value) = lists().or_else(|| history.with_earlier_writes())?;
     if history.default_values().contains(&value) {
-        return Some((assumed, missing_key(&value.to_string())));
+        return Some((assumed, missing_key(history, &value.to_string())));
     } else if feed::is_feed(history) {
         let why = format!(
             "If the feed had events up to position {value} before the history began, the history \

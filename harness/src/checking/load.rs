@@ -48,7 +48,8 @@ impl LoadedHistory {
         // Unix times in milliseconds look like this.
         let ends = [self.history.events().first(), self.history.events().last()];
         let [first, last] = ends.map(|event| event.map_or(0, |event| event.time().0));
-        if first.checked_ilog10() == Some(12) && last < first + 1_000_000 {
+        let is_part = ends[0].is_some_and(|event| event.field("from-start").is_some());
+        if first.checked_ilog10() == Some(12) && last < first + 1_000_000 && !is_part {
             errln!("the history lasts less than 1 ms; `time` must be in nanoseconds");
         }
     }

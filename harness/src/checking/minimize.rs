@@ -7,7 +7,7 @@ use quorate_checkers::ambiguity::accesses;
 use quorate_checkers::checker::{
     self, BANK, COUNTER, Case, Claims, MONOTONIC, ORDERS, TIMESTAMPS, WATCH,
 };
-use quorate_checkers::history::{EventType, History, OpIndex, OpView};
+use quorate_checkers::history::{ASKS, EventType, EventView, History, OpIndex, OpView};
 use quorate_checkers::transactions::request;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -238,12 +238,12 @@ fn despite_first_reads(whole: Whole<'_>) -> Option<History> {
 
 /// Returns the original indices of operations. Those that a reading has added have none.
 fn origins<'a>(ops: impl IntoIterator<Item = OpView<'a>>) -> BTreeSet<i64> {
-    ops.into_iter().filter_map(|op| op.invoke.field("original-index")?.as_int()).collect()
+    ops.into_iter().filter_map(|op| op.invoke.original_index()).collect()
 }
 
 /// Returns the keys and arguments of the operations that a reading has added.
 fn assumed<'a>(ops: impl IntoIterator<Item = OpView<'a>>) -> BTreeSet<KeyedValue<'a>> {
-    let added = ops.into_iter().filter(|op| op.invoke.field("original-index").is_none());
+    let added = ops.into_iter().filter(|op| op.invoke.original_index().is_none());
     added.map(|op| (op.key(), None, op.input())).collect()
 }
 
@@ -297,8 +297,14 @@ fn identity(history: &History, anomaly: &Anomaly) -> Identity {
         subject.is_none() || [COUNTER.name, MONOTONIC.name].contains(&&*anomaly.checker);
     let indices = anomaly.ops.iter().filter(|_| needs_events).map(|index| {
         let event = history.events().get(index.0 as usize);
-        event.and_then(|it| it.field("original-index")?.as_int()).unwrap_or(i64::from(index.0))
+        event.and_then(EventView::original_index).unwrap_or(i64::from(index.0))
     });
-    let indices = indices.collect();
+    let mut indices: Vec<_> = indices.collect();
+    // Without an attempt that failed or came too late, an item is unexpected for another reason.
+    if anomaly.kind.starts_with("unexpected") && !needs_events {
+        let changes =
+            history.ops_at(&anomaly.ops).into_iter().filter(|it| !ASKS.contains(&it.verb()));
+        indices.push(changes.take(1).count() as i64);
+    }
     (anomaly.kind.clone(), subject, indices)
 }

@@ -1,19 +1,24 @@
-//! `quorate report`: regenerates the report of a run.
+//! `quorate report`: writes the report of a run again, or that of a history.
 
 use super::usage_error;
-use crate::checking::{Request, load};
-use crate::outln;
+use crate::checking::{ModelOptions, Request, load};
 use crate::report;
 use crate::run::results::file;
-use anyhow::Result;
-use std::path::PathBuf;
+use crate::terminal::output;
+use crate::{errln, outln};
+use anyhow::{Result, ensure};
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Regenerate the HTML report of a run.
+/// Regenerate the HTML report of a run, or write that of a history.
 #[derive(clap::Args, Debug)]
-#[command(after_help = "Example:\n  quorate report results/latest")]
+#[command(
+    after_help = "Examples:\n  quorate report results/latest\n  quorate report my-history.jsonl"
+)]
 pub struct Args {
-    /// A run folder [default: results/latest]
+    /// A run folder [default: results/latest], or a history, whose report becomes ./report.html.
+    /// `quorate check --html` has more options
+    #[arg(value_name = "RUN|HISTORY")]
     run: Option<PathBuf>,
     /// Results folder
     #[arg(long, value_name = "DIR", default_value = "results")]
@@ -25,10 +30,14 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let loaded = load::load(&args.results, args.run.as_deref(), None)?;
     loaded.print_notes();
     let Some((plan, folder)) = loaded.run() else {
-        return Err(usage_error(
-            "this is a history without plan.json; write its report with: \
-             quorate check HISTORY --html report.html",
-        ));
+        let why = "report.html belongs to the run here; use `quorate check HISTORY --html FILE`";
+        ensure!(!Path::new(file::PLAN).exists(), usage_error(why));
+        let request = Request::choose(&loaded.history, None, None, &ModelOptions::default())?;
+        request.source.iter().for_each(|source| errln!("{source}"));
+        let page = report::of_history(&loaded.history, &loaded.check(&request));
+        output::write(Path::new(file::REPORT), |out| Ok(out.write_all(page.as_bytes())?))?;
+        outln!("{}", file::REPORT);
+        return Ok(ExitCode::SUCCESS);
     };
     let verdict = loaded.check(&Request::of_plan(plan)?);
     report::write(folder, plan, &loaded.history, &verdict)?;

@@ -45,7 +45,7 @@ pub(super) fn path(
     anomaly: &Anomaly,
     windows: &[Window],
 ) -> Option<Markup> {
-    let subject = anomaly.evidence.subject.clone();
+    let subject = anomaly.evidence.subject.clone().filter(|_| anomaly.kind != "unexpected");
     let (key, event) = subject.filter(|_| anomaly.checker == checker::FEED.name)?;
     let (key, event) = (Value::from(key), event.as_i64()?);
     let feed = feeds.iter().find(|feed| *feed.key.unwrap_or(&Value::Null) == key)?;

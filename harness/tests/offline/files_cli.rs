@@ -386,6 +386,17 @@ fn run(bench: &Path) -> std::path::PathBuf {
 }
 
 #[test]
+fn a_history_gets_a_report_but_not_in_place_of_that_of_a_run() {
+    let bench = bench();
+    let run = run(bench.path());
+    fs::copy(run.join("history.jsonl"), bench.path().join("mine.jsonl")).unwrap();
+    assert!(expect(&quorate(bench.path(), &["report", "mine.jsonl"]), 0).contains("report.html"));
+    let page = fs::read_to_string(bench.path().join("report.html")).unwrap();
+    assert!(page.contains("This history"));
+    expect(&quorate(&run, &["report", bench.path().join("mine.jsonl").to_str().unwrap()]), 254);
+}
+
+#[test]
 fn files_of_a_run_are_replaced_and_links_are_not_followed() {
     let bench = bench();
     let run = run(bench.path());

@@ -215,16 +215,11 @@ fn check_origins(feed: &Feed<'_>, findings: &mut Findings) {
         if let Some(early) = entry.iter().find(|seen| append.is_none_or(|op| seen.op.precedes(&op)))
         {
             let attempt = append.or(feed.failed.get(&event).copied());
-            let subject = (feed.key, &Value::from([event, i64::from(attempt.is_some())]));
-            findings.add_about(
-                "unexpected",
-                subject,
-                attempt.into_iter().chain([early.op]),
-                || {
-                    let why = append.map_or("has failed or does not exist", |_| "had not begun");
-                    format!("A poll returned event {event}, but its append {why}.")
-                },
-            );
+            let ops = attempt.into_iter().chain([early.op]);
+            findings.add_about("unexpected", (feed.key, &event.into()), ops, || {
+                let why = append.map_or("has failed or does not exist", |_| "had not begun");
+                format!("A poll returned event {event}, but its append {why}.")
+            });
         }
         let other = *first.entry(event).or_insert(&entry[0]);
         let repeated = entry.windows(2).find(|pair| pair[0].op.position == pair[1].op.position);
