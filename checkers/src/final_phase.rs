@@ -11,7 +11,9 @@
 //! [`RUN_ENDED`]. If the last one is missing, the run was cut short, and what it lacks may still
 //! have come ([`unfinished`]). Histories of other tools have none of these events.
 
-use crate::history::{EventType, EventView, History, KeyGroup, Nanos, OpIndex, OpView, Process};
+use crate::history::{
+    ASKS, EventType, EventView, History, KeyGroup, Nanos, OpIndex, OpView, Process,
+};
 use crate::value::Value;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -108,10 +110,13 @@ pub fn main_begin(history: &History) -> Nanos {
 /// Maelstrom have no event for this, but their final reads have the field `final?`.
 pub fn begin(history: &History) -> Option<EventView<'_>> {
     nemesis_events(history, FINAL_PHASE).next().or_else(|| {
-        // No event precedes the first operation, so the next final read must do.
-        let mut later = history.ops().filter(|op| op.invoke.index.0 > 0);
-        let first = history.may_have_fields().then(|| later.find(is_final))??;
-        history.events().get(first.invoke.index.0 as usize - 1)
+        history.may_have_fields().then_some(())?;
+        // No event precedes final reads at the very beginning, so a round after a change must do.
+        let is_early =
+            history.ops().next().is_some_and(|op| op.invoke.index.0 == 0 && is_final(&op));
+        let first =
+            history.ops().skip_while(|op| is_early && ASKS.contains(&op.verb())).find(is_final)?;
+        history.events().get((first.invoke.index.0 as usize).checked_sub(1)?)
     })
 }
 

@@ -301,7 +301,7 @@ impl Plan {
 
     /// Returns the kinds of faults that it names or schedules, in the order of their healing.
     pub fn faults(&self) -> Vec<FaultKind> {
-        let mut kinds = FaultKind::ALL.to_vec();
+        let mut kinds = FaultKind::KNOWN.to_vec();
         kinds.retain(|kind| self.schedules(*kind) || self.nemesis.contains(&kind.to_string()));
         kinds
     }

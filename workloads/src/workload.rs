@@ -85,14 +85,17 @@ pub trait Workload: Send {
 pub fn is_change(f: &str, value: &Value) -> bool {
     let names = "acquire add append broadcast cas enqueue generate inc insert place put request \
                  send transfer write";
-    has_writes(value) || names.split(' ').any(|name| name == f)
+    has_step(value, &["delete"]) || has_writes(value) || names.split(' ').any(|name| name == f)
 }
 
 /// Checks whether the value of an operation is a transaction with a step that writes.
 pub fn has_writes(value: &Value) -> bool {
+    has_step(value, &["w", "append", "insert"])
+}
+
+fn has_step(value: &Value, names: &[&str]) -> bool {
     let steps = value.as_list().unwrap_or_default().iter();
-    let mut names = steps.filter_map(|step| step.as_list()?.first()?.as_str());
-    names.any(|name| matches!(name, "w" | "append" | "insert"))
+    steps.filter_map(|step| step.as_list()?.first()?.as_str()).any(|name| names.contains(&name))
 }
 
 /// Creates a workload from its two phases. Everything else is the default of [`Workload`].

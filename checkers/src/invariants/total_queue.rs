@@ -318,9 +318,11 @@ impl<'a> Queue<'a> {
             let op = end.and_then(|end| history.op_at(end));
             let origin = if op.is_some() { "acknowledged" } else { "there at first" };
             let ops = op.into_iter().chain(most.map(|(.., empty)| *empty));
-            // A smaller history must keep the operations that may have taken this message.
+            // A smaller history must lack the same messages, and explain as many of them.
             let (value, held) = (self.values[*number], there - lost);
-            let subject = if held > 0 { &[value.clone(), held.into()].into() } else { value };
+            let others = missing[lost..there].iter().take_while(|_| !findings.is_enough("lost"));
+            let all = others.map(|it| self.values[it.1]).chain([value]).cloned();
+            let subject = if held > 0 { &Value::List(all.collect()) } else { value };
             findings.add_about("lost", (self.key, subject), ops, || match held {
                 0 => format!(
                     "Message {value}{of} was {origin} but never delivered, although the queue was \

@@ -165,7 +165,7 @@ fn try_check(
     if report.valid == Valid::False {
         let check = |table: &Table| check(table, &options);
         match expect_certain(&report, &table, workload, &options, stop, &check) {
-            Ok(certain) => keep_certain(&mut report, &certain),
+            Ok(certain) => keep_certain(&mut report, certain),
             Err(_) if stop.has_stopped() => report = CheckerReport::unknown(LATE.into()),
             Err(why) => report = CheckerReport::unknown(why),
         }
@@ -195,15 +195,19 @@ fn try_check(
     Ok(report)
 }
 
-/// Removes the anomalies that are not among the `certain` ones, if any is.
-fn keep_certain(report: &mut CheckerReport, certain: &[Anomaly]) {
-    let is_certain = |it: &Anomaly| certain.iter().any(|one| one.ops == it.ops);
-    let Some(first) = report.anomalies.iter().find(|it| is_certain(it)) else { return };
-    report.why = Some(first.explanation.clone());
-    for doubted in report.anomalies.extract_if(.., |it| !is_certain(it)) {
-        if let Some(count @ 2..) = report.figures.found.get_mut(doubted.kind.as_str()) {
-            *count -= 1;
-        }
+/// Removes the anomalies that are not among the `certain` ones, if there are any, and the counts of
+/// their kinds. The others keep their words, which show all reads.
+fn keep_certain(report: &mut CheckerReport, certain: Vec<Anomaly>) {
+    let is_doubted = |it: &mut Anomaly| {
+        !certain.is_empty() && !certain.iter().any(|one| one.kind == it.kind && one.ops == it.ops)
+    };
+    let doubted: Vec<_> = report.anomalies.extract_if(.., is_doubted).collect();
+    if report.anomalies.is_empty() {
+        report.anomalies = certain;
+    }
+    for anomaly in doubted {
+        report.figures.found.remove(anomaly.kind.as_str());
+        report.why = report.anomalies.first().map(|it| it.explanation.clone());
     }
 }
 
@@ -239,7 +243,7 @@ fn expect_certain(
         let table = unread.as_ref().unwrap_or(table).with_unknown_as_aborted();
         let rest = rest.insert(recheck(&table, why)?);
         if workload == Workload::ClosedPredicate {
-            expect_certain_rows(rest, &table, options, stop, check)?;
+            rest.anomalies = expect_certain_rows(rest, &table, options, stop, check)?;
         }
     }
     if may_rest_on_order(rest.as_ref().unwrap_or(report), options) {
@@ -254,7 +258,8 @@ fn expect_certain(
         }
     }
     if workload == Workload::ClosedPredicate {
-        return expect_certain_rows(report, table, options, stop, check);
+        let certain = expect_certain_rows(report, table, options, stop, check)?;
+        return Ok(rest.map_or(certain, |it| it.anomalies));
     }
     Ok(rest.map(|it| it.anomalies).unwrap_or_default())
 }
@@ -275,15 +280,13 @@ fn expect_certain_rows(
     // In a serial order, it makes no difference whether the delete of an absent row writes.
     let is_serial = options.anomalies.is_empty()
         && options.models.iter().all(|model| model.implies(Model::Serializable));
-    if !(is_serial || options.deletes_always_write)
-        && closed_predicate::may_rest_on_deletes(table, report, check)
-    {
-        let why = "There is a violation if every delete wrote its row, but some may have found no \
-                   row and written nothing. Record such a delete as a read that returned null, \
-                   and read the row before each other delete.";
-        return Err(why.into());
+    if is_serial || options.deletes_always_write {
+        return Ok(report.anomalies.clone());
     }
-    Ok(report.anomalies.clone())
+    let why = "There is a violation if every delete wrote its row, but some may have found no row \
+               and written nothing. Record such a delete as a read that returned null, and read \
+               the row before each other delete.";
+    closed_predicate::despite_deletes(table, report, check).ok_or_else(|| why.into())
 }
 
 /// Removes the violations in rows that may be due to a dirty read that the options allow.

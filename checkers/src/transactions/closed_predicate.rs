@@ -48,7 +48,7 @@ use crate::FxMap;
 use crate::value::Value;
 use std::collections::BTreeMap;
 
-pub(super) use deletes::may_rest_on_deletes;
+pub(super) use deletes::despite_deletes;
 pub(super) use explain::explain;
 
 /// The maximum number of observations of rows by reads. The check gives up if there are more.

@@ -89,11 +89,7 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     let last = changes().last()?;
     let successes = changes().filter(|op| op.outcome == EventType::Ok);
     let changed = successes.filter_map(|op| Some(op.complete?.time())).max();
-    // A workload may have run out of changes: the client of the last one was free, but got none.
-    let was_free =
-        last.outcome == EventType::Fail || last.end().is_some_and(|it| it < healed.index);
-    let is_exhausted = last.invoke.index < healed.index && was_free;
-    if is_exhausted || changed >= Some(healed.time()) {
+    if changed >= Some(healed.time()) {
         return None;
     }
     let since = changed.map(|time| format!(" after {:.1} s", time.0 as f64 / 1e9));

@@ -307,10 +307,14 @@ fn options_of(
     options.extend(models.iter().map(|it| format!("--model {it}")));
     options.extend(given.anomalies.iter().map(|it| format!("--anomaly {it}")));
     options.extend(given.transaction_order.iter().map(|it| format!("--transaction-order {it}")));
+    // The promise of a run implies rules for the versions of registers.
+    let registers =
+        claims.transactions.as_ref().filter(|it| it.workload == Some(Workload::Register));
+    let keys = registers.map_or(given.key_rules(), |it| it.keys);
     let rules = [
-        ("sequential", given.sequential_keys),
-        ("linearizable", given.linearizable_keys),
-        ("wfr", given.wfr_keys),
+        ("sequential", keys.sequential),
+        ("linearizable", keys.linearizable),
+        ("wfr", keys.reads_before_writes),
     ];
     options.extend(rules.iter().filter(|it| it.1).map(|it| format!("--{}-keys", it.0)));
     options.extend(claims.bank.total.map(|it| format!("--workload-opt total={it}")));

@@ -27,12 +27,14 @@ pub struct Args {
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
-    let loaded = load::load(&args.results, args.run.as_deref(), None)?;
+    let mut loaded = load::load(&args.results, args.run.as_deref(), None)?;
+    loaded.history.apply_setup();
     loaded.print_notes();
     let Some((plan, folder)) = loaded.run() else {
         let why = "report.html belongs to the run here; use `quorate check HISTORY --html FILE`";
         ensure!(!Path::new(file::PLAN).exists(), usage_error(why));
-        let request = Request::choose(&loaded.history, None, None, &ModelOptions::default())?;
+        let request =
+            Request::choose(&loaded.history, loaded.plan.as_ref(), None, &ModelOptions::default())?;
         request.source.iter().for_each(|source| errln!("{source}"));
         let page = report::of_history(&loaded.history, &loaded.check(&request));
         output::write(Path::new(file::REPORT), |out| Ok(out.write_all(page.as_bytes())?))?;

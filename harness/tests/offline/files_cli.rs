@@ -393,6 +393,11 @@ fn a_history_gets_a_report_but_not_in_place_of_that_of_a_run() {
     assert!(expect(&quorate(bench.path(), &["report", "mine.jsonl"]), 0).contains("report.html"));
     let page = fs::read_to_string(bench.path().join("report.html")).unwrap();
     assert!(page.contains("This history"));
+    let weak = "sim raft-kv -w append --target-opt isolation=read-committed -t 2 --nemesis none";
+    expect(&quorate(bench.path(), &weak.split(' ').collect::<Vec<_>>()), 0);
+    expect(&quorate(bench.path(), &["report", "results/latest/history.jsonl"]), 0);
+    let page = fs::read_to_string(bench.path().join("report.html")).unwrap();
+    assert!(page.contains("This history satisfies"), "the plan says what to check");
     expect(&quorate(&run, &["report", bench.path().join("mine.jsonl").to_str().unwrap()]), 254);
 }
 

@@ -39,6 +39,9 @@ fn a_storm_needs_enough_load_and_is_repeated_exactly() {
     let first = history();
     json(folder, "sim --plan results/latest/plan.json", 2);
     assert!(first == history());
+
+    json(folder, "storm slow-node --seed 2 -t 8 --target-opt fault-ms=30000", 2);
+    assert!(String::from_utf8_lossy(&history()).contains("stop-slow"), "it outlasts the load");
 }
 
 #[test]

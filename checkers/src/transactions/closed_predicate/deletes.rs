@@ -18,13 +18,35 @@ type Check<'a> = &'a dyn Fn(&Table) -> CheckerReport;
 /// How often each value may have been written to each row.
 type Writes = BTreeMap<(KeyId, ValueId), usize>;
 
-/// Returns whether the violations in `report` may vanish if some deletes found no row.
-pub(in crate::transactions) fn may_rest_on_deletes(
+/// The deletes that may have found no row, as positions in [`Table::all_ops`] with their outcomes,
+/// by the event of their transaction.
+type Deletes = BTreeMap<u32, Vec<(usize, Outcome)>>;
+
+/// Returns the violations in `report` that depend on no such delete, or else all of them. Returns
+/// `None` if they may vanish.
+pub(in crate::transactions) fn despite_deletes(
     table: &Table,
     report: &CheckerReport,
     check: Check<'_>,
-) -> bool {
-    may_vanish(table, report, check, &BTreeSet::new(), &mut BTreeSet::new())
+) -> Option<Vec<Anomaly>> {
+    let (deletes, mut certain) = (deletes_in_doubt(table), report.anomalies.clone());
+    certain.retain(|anomaly| within(table, &deletes, anomaly).is_empty());
+    if !certain.is_empty() {
+        return Some(certain);
+    }
+    let remains = !may_vanish(table, report, check, &BTreeSet::new(), &mut BTreeSet::new());
+    remains.then(|| report.anomalies.clone())
+}
+
+/// Returns the positions of the deletes on which an anomaly may depend.
+fn within(table: &Table, deletes: &Deletes, anomaly: &Anomaly) -> Vec<usize> {
+    let own = anomaly.ops.iter().filter_map(|event| deletes.get(&event.0)).flatten();
+    // An anomaly of one row depends on another only if that shows who has committed.
+    let matters = |(at, outcome): &&(usize, Outcome)| {
+        let (row, subject) = (table.all_ops()[*at].key, anomaly.evidence.subject.as_ref());
+        *outcome != Outcome::Ok || subject.is_none_or(|it| it.0 == table.key_json(row))
+    };
+    own.filter(matters).map(|it| it.0).collect()
 }
 
 /// The deletes at the positions `reads` are reads already. No such set is `tried` twice.
@@ -39,16 +61,8 @@ fn may_vanish(
         return true;
     }
     let deletes = deletes_in_doubt(table);
-    let within = |anomaly: &Anomaly| -> Vec<usize> {
-        let own = anomaly.ops.iter().filter_map(|event| deletes.get(&event.0)).flatten();
-        // An anomaly of one row depends on another only if that shows who has committed.
-        let matters = |(at, outcome): &&(usize, Outcome)| {
-            let (row, subject) = (table.all_ops()[*at].key, anomaly.evidence.subject.as_ref());
-            *outcome != Outcome::Ok || subject.is_none_or(|it| it.0 == table.key_json(row))
-        };
-        own.filter(matters).map(|it| it.0).collect()
-    };
-    let fewest = report.anomalies.iter().map(within).min_by_key(Vec::len).unwrap_or_default();
+    let all = report.anomalies.iter().map(|anomaly| within(table, &deletes, anomaly));
+    let fewest = all.min_by_key(Vec::len).unwrap_or_default();
     fewest.into_iter().any(|at| {
         let reads = reads | &BTreeSet::from([at]);
         if !tried.insert(reads.clone()) {
@@ -61,9 +75,7 @@ fn may_vanish(
     })
 }
 
-/// Returns the deletes that may have found no row, as positions in [`Table::all_ops`] with
-/// their outcomes, by the event of their transaction.
-fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<(usize, Outcome)>> {
+fn deletes_in_doubt(table: &Table) -> Deletes {
     let not_failed = || table.ids().filter(|id| table.txn(*id).outcome != Outcome::Fail);
     // An initial row is there for its only delete.
     let (mut is_initial, mut counts) = (vec![false; table.keys()], vec![0_usize; table.keys()]);
@@ -75,7 +87,7 @@ fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<(usize, Outcome)>> {
         is_initial[op.key.0 as usize] |= matches!(op.action, Action::Init(_));
         counts[op.key.0 as usize] += usize::from(op.action == Action::Delete);
     }
-    let mut deletes: BTreeMap<u32, Vec<_>> = BTreeMap::new();
+    let mut deletes = Deletes::new();
     for id in not_failed() {
         let (ops, start) = (table.ops(id), table.op_range(id).start);
         for (at, op) in ops.iter().enumerate().filter(|(_, op)| op.action == Action::Delete) {

@@ -24,7 +24,7 @@ macro_rules! faults {
 
         impl FaultKind {
             /// The kinds that a plan may contain.
-            pub(super) const KNOWN: &[FaultKind] = &[$(FaultKind::$kind),+];
+            pub(crate) const KNOWN: &[FaultKind] = &[$(FaultKind::$kind),+];
 
             /// Returns its name on the command line and in the plan.
             pub fn name(self) -> &'static str {

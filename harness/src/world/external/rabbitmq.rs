@@ -73,7 +73,11 @@ impl Client {
     pub(super) async fn open(url: &Url) -> Result<Client, CallError> {
         let kind = common::word(url, "type", &["quorum", "classic"])?;
         let url = common::without_options(url);
-        let open = lapin::Connection::connect(url, ConnectionProperties::default()).await;
+        // The thread of a connection panics if its runtime ends before it.
+        let lasting = crate::sync::runtime().map_err(|it| CallError::Refused(it.to_string()))?;
+        let runtime = (lasting.enter(), lapin::runtime::default_runtime()?).1;
+        let properties = ConnectionProperties::default();
+        let open = lapin::Connection::connect_with_runtime(url, properties, runtime).await;
         let open = open.map_err(|error| match error.kind() {
             // The password or the virtual host is wrong.
             ErrorKind::ProtocolError(why) if matches!(why.get_id(), 403 | 530) => {

@@ -10,6 +10,7 @@ use crate::plan::command::quote;
 use crate::plan::nemesis::FaultKind;
 use crate::plan::remote::Site;
 use crate::secret;
+use crate::sync::runtime;
 use crate::terminal::interrupt;
 use crate::world::cluster::{Child, logs, node_folder};
 use crate::world::external::shell::Shell;
@@ -26,9 +27,8 @@ use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 
@@ -62,15 +62,6 @@ struct Node {
     place: watch::Sender<(String, String)>,
     /// The local ends of the tunnels to its ports.
     tunnels: BTreeMap<u16, SocketAddr>,
-}
-
-/// Returns the runtime of the connections. They outlive the world of a run, because the keys of
-/// the run are deleted after the verdict.
-fn runtime() -> Result<&'static Runtime> {
-    static RUNTIME: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
-    let runtime =
-        RUNTIME.get_or_init(|| Builder::new_multi_thread().worker_threads(1).enable_all().build());
-    runtime.as_ref().ok().context("cannot start the thread for the agents")
 }
 
 /// Waits for a task outside of asynchronous code, even on a thread that belongs to a runtime.
