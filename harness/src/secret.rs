@@ -45,7 +45,8 @@ pub fn hide(text: &str) -> String {
         // The escapes of TOML are those of JSON.
         let parsed = serde_json::from_str(&format!("\"{password}\"")).ok();
         // A shell or a parser may end the password earlier, or remove the space around it.
-        let bare = password.trim_start_matches('\\').trim().split([')', '|', '<', '>', '}']).next();
+        let bare =
+            password.trim_start_matches('\\').trim().split([')', '|', '<', '>', '}', ',']).next();
         let forms = [password.to_owned(), decode(password)].into_iter().chain(parsed);
         locked(&PASSWORDS).extend(forms.chain(bare.map(str::to_owned)));
     }
@@ -78,7 +79,8 @@ pub fn mask(output: &str) -> String {
     // In JSON, Python also escapes all but ASCII, and Go the characters of HTML.
     let escapes: [fn(char) -> bool; 3] = [|_| false, |c| !c.is_ascii(), |c| "<>&".contains(c)];
     let forms = passwords.iter().flat_map(|it| escapes.map(|more| in_json(it, more)));
-    let forms: BTreeSet<String> = forms.chain(passwords.clone()).collect();
+    let in_python = passwords.iter().map(|it| it.replace('\\', r"\\"));
+    let forms: BTreeSet<String> = forms.chain(in_python).chain(passwords.clone()).collect();
     let mut passwords = Vec::from_iter(forms);
     // The longest first, because one may contain another.
     passwords.sort_by_key(String::len);
@@ -319,7 +321,9 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
             continue;
         }
         // A comma separates options, but not the arguments and variables of a command.
-        let is_option = !is_argument && name.contains(char::is_lowercase);
+        let mut parts = value.split([' ', '\n', ';', '&']).next().unwrap_or_default().split(',');
+        let has_next = parts.nth(1).is_none_or(|it| it.is_empty() || it.contains(['=', ':']));
+        let is_option = !is_argument && name.contains(char::is_lowercase) && has_next;
         let query = query_ends(text, begin).filter(|_| !value.starts_with(MARK));
         let stops = query.unwrap_or(if is_option { "\"'`\\;&," } else { "\"'`\\;&" });
         let ends = |c: char| c.is_whitespace() || stops.contains(c);
@@ -367,6 +371,7 @@ mod tests {
             (r#"x://:a"b@h "x://:c\"d@h" "x://h:1" @"#, r#"x://:*@h "x://:*@h" "x://h:1" @"#),
             ("redis://p@h:1 rediss://p@h", "redis://*@h:1 rediss://*@h"),
             ("nats://me@x.org:p@h:1 redis://p@w@h:1", "nats://me@x.org:*@h:1 redis://*@h:1"),
+            ("'host=h password=a,b user=c'", "'host=h password=* user=c'"),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),

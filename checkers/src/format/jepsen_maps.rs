@@ -177,6 +177,7 @@ pub(super) fn assemble(
 ) -> ParseResult<ParsedHistory> {
     unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
+    order::expect_one_test(&drafts)?;
     tuples::split(&mut drafts, options.has_gaps, &mut notes);
     let mut declared = order::put_in_order(&mut drafts, &mut notes);
     detach_unfinished(&mut drafts, options.has_gaps, &mut notes);

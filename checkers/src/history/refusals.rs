@@ -196,15 +196,16 @@ impl History {
         if self.reads_null() { self.unread_empty_values() } else { self.values_of_missing_keys() }
     }
 
-    /// Returns the empty collections that were given but never read. Go and Cassandra return them
-    /// as `null`. For a list with appends, the two are the same anyway.
+    /// Returns the empty values that were given but never read. Go, Cassandra and Oracle return
+    /// them as `null`. For a list with appends, the two are the same anyway.
     fn unread_empty_values(&self) -> BTreeSet<&Value> {
         let writes = || self.ops().filter(is_write);
         let done = writes().filter(|op| op.outcome != EventType::Fail);
         let old = done.clone().filter(|op| op.verb() == "cas").filter_map(|op| expected(&op));
         let initial = writes().next().map(|_| self.initial());
         let given = done.map(|op| op.written()).chain(old).chain(initial);
-        let mut empty: BTreeSet<_> = given.filter(|it| it.is_empty_collection()).collect();
+        let is_empty = |it: &&Value| it.is_empty_collection() || it.as_str() == Some("");
+        let mut empty: BTreeSet<_> = given.filter(is_empty).collect();
         let has_lists = self.names().contains("append");
         empty.retain(|it| !has_lists && self.results_of_reads().all(|seen| seen != *it));
         empty

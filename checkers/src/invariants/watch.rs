@@ -313,7 +313,9 @@ impl<'a> Store<'a> {
             let Some(put) = next.filter(|put| !by.precedes(put)) else {
                 let explain = || format!("{}, but no put can have written it.", what());
                 let ops = next.or(*failed).into_iter().chain([by]);
-                let subject = (Some(key), &Value::from(revision));
+                // A smaller history must not fail only because it lacks a put.
+                let puts = *used + usize::from(next.or(*failed).is_some());
+                let subject = (Some(key), &Value::from([revision, puts as i64]));
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;

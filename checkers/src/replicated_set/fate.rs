@@ -144,7 +144,8 @@ pub(super) fn evidence<'a>(
 ) -> Vec<OpView<'a>> {
     let reads = fate.shown.iter().chain(&fate.missed).map(|number| set.reads[*number].op);
     let add = element.adds.last.or(element.adds.first).or(element.adds.failed);
-    let changes = add.into_iter().chain(element.sure_remove.or(element.removes.last));
+    let remove = element.sure_remove.or(element.removes.last);
+    let changes = add.into_iter().chain(remove.filter(|_| fate.fate != Fate::Unexpected));
     let mut ops: Vec<OpView<'a>> =
         changes.filter_map(|index| set.history.op_at(index)).chain(reads).collect();
     ops.sort_by_key(|op| op.invoke.index);

@@ -232,9 +232,12 @@ fn expect_certain(
     let mut rest = clean.as_ref().map(|clean| recheck(clean, UNLESS_DIRTY)).transpose()?;
     let table = clean.as_ref().unwrap_or(table);
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
+    let open = table.txns().iter().filter(|txn| txn.outcome == Outcome::Info);
+    let open: BTreeSet<_> = open.map(|txn| txn.complete.or(txn.invoke)).collect();
+    let is_open = |it: &Anomaly| it.ops.iter().any(|event| open.contains(&Some(*event)));
     if (workload != Workload::Register || is_searched)
-        && may_rest_on_dirty_reads(rest.as_ref().unwrap_or(report), options)
-        && table.txns().iter().any(|txn| txn.outcome == Outcome::Info)
+        && may_rest_on_dirty_reads(rest.as_ref().unwrap_or(report), options, is_open)
+        && !open.is_empty()
     {
         let why = "A violation is certain only if transactions of unknown outcome committed. \
                    Their writes were read, but these may have been dirty reads.";
@@ -242,6 +245,9 @@ fn expect_certain(
         let unread = (workload == Workload::Register).then(|| table.without_reads_of_unknown());
         let table = unread.as_ref().unwrap_or(table).with_unknown_as_aborted();
         let rest = rest.insert(recheck(&table, why)?);
+        // These aborts are only assumed.
+        rest.anomalies.retain(|it| it.kind != AnomalyKind::DirtyUpdate.name() || !is_open(it));
+        rest.anomalies.first().ok_or(why)?;
         if workload == Workload::ClosedPredicate {
             rest.anomalies = expect_certain_rows(rest, &table, options, stop, check)?;
         }
@@ -313,17 +319,23 @@ fn without_dirty_reads(
 
 /// Returns whether all violations may need a writer of unknown outcome while dirty reads are
 /// allowed. A read then does not show that it committed. Elle makes no such exception for cycles.
-fn may_rest_on_dirty_reads(report: &CheckerReport, options: &Options) -> bool {
+fn may_rest_on_dirty_reads(
+    report: &CheckerReport,
+    options: &Options,
+    is_open: impl Fn(&Anomaly) -> bool,
+) -> bool {
     let forbidden = options.forbidden();
     // A kind that is allowed is reported only because it counts as a lost update.
-    let needs_commit = |kind: AnomalyKind| {
-        kind.name().starts_with("G0")
-            || kind == AnomalyKind::DirtyUpdate
-            || options.if_order_unknown == IfOrderUnknown::Search
-                && (kind >= AnomalyKind::LostUpdate || !forbidden.contains(kind))
+    let needs_commit = |anomaly: &Anomaly| match AnomalyKind::of(anomaly) {
+        Some(AnomalyKind::DirtyUpdate) => is_open(anomaly),
+        Some(kind) => {
+            kind.name().starts_with("G0")
+                || options.if_order_unknown == IfOrderUnknown::Search
+                    && (kind >= AnomalyKind::LostUpdate || !forbidden.contains(kind))
+        }
+        None => false,
     };
-    !forbidden.contains(AnomalyKind::G1a)
-        && report.anomalies.iter().all(|it| AnomalyKind::of(it).is_some_and(needs_commit))
+    !forbidden.contains(AnomalyKind::G1a) && report.anomalies.iter().all(needs_commit)
 }
 
 /// Returns whether the only violations are cycles while reads of a list disagree and dirty reads

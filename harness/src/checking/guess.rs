@@ -79,9 +79,12 @@ pub(super) fn guess_transactions(history: &History, options: Options) -> Result<
 pub(super) fn guess_objects(history: &History) -> Result<Request> {
     let objects = linearizable::guess(history);
     let names: Vec<&str> = objects.iter().map(|object| object.name()).collect();
+    // Steps are no values of a register, unless the user says so.
+    let is_wrong =
+        objects.contains(&ModelKind::Register) && transactions::is_transactional(history);
     // Inserts alone would be a valid priority queue, whatever they are about, as in `g2`.
     let only_inserts = history.ops().all(|op| op.verb() == "insert");
-    if names.is_empty() || only_inserts || linearizable::has_rows(history) {
+    if names.is_empty() || is_wrong || only_inserts || linearizable::has_rows(history) {
         let init = ". An `init` must succeed first, and return its argument or null";
         let init = if history.names().contains("init") { init } else { "" };
         let example = if only_inserts { ", such as g2" } else { init };

@@ -91,6 +91,10 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     let changed = successes.filter_map(|op| Some(op.complete?.time())).max();
     if changed >= Some(healed.time()) {
         return None;
+    } else if last.end().is_some_and(|it| it < healed.index) {
+        let why = "the last changes failed, and the workload had no more to try; for \
+                   `closed-predicate`, raise its option `rows`";
+        return Some(why.to_owned());
     }
     let since = changed.map(|time| format!(" after {:.1} s", time.0 as f64 / 1e9));
     let error = last.complete.and_then(EventView::error_line);
@@ -207,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_load_stalls_only_if_it_has_changes_left() {
+    fn a_load_without_changes_left_does_not_blame_the_database() {
         for last in ["write", "read"] {
             let events = [
                 op("write", "1", Some("fail")),
@@ -215,7 +219,8 @@ mod tests {
                 op(last, "2", Some("fail")),
                 phase(final_phase::FINAL_PHASE),
             ];
-            assert_eq!(stalled_changes(&history(&events)).is_some(), last == "write");
+            let why = stalled_changes(&history(&events)).unwrap();
+            assert_eq!(why.contains("no more to try"), last == "read");
         }
     }
 

@@ -5,6 +5,7 @@
 
 use super::{Draft, NO_TIME, Notes, detach_unfinished};
 use crate::final_phase::FINAL_PHASE;
+use crate::format::{ParseResult, syntax};
 use crate::history::{
     EXCERPT, EventType, INHERITED, Nanos, ORIGINAL_TIME, Process, REAL_TIME, TIES, set_field,
 };
@@ -54,6 +55,20 @@ fn has_rising_indices(drafts: &[Draft]) -> bool {
 fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
     let indexed = || (0..drafts.len()).filter(|at| drafts[*at].index.is_some());
     indexed().zip(indexed().skip(1)).filter(|(a, b)| drafts[*b].index < drafts[*a].index)
+}
+
+/// Fails if the indices go back and a process has one of them twice. That is how a second test
+/// looks, whose database may have been new. Parts without an order need no such doubt.
+pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
+    if seams(drafts).next().is_none() || has_unordered_parts(drafts) {
+        return Ok(());
+    }
+    let mut seen = BTreeSet::new();
+    let mut invocations = recorded_by_clients(drafts).filter(|it| it.kind == EventType::Invoke);
+    let again = invocations.find(|it| it.index.zip(it.process).is_some_and(|it| !seen.insert(it)));
+    let why = "this process had this index before. If a second test begins here, split the file; \
+               otherwise record times and no indices";
+    again.map_or(Ok(()), |draft| Err((draft.at, syntax(why))))
 }
 
 /// Adds the same amount to all times if some are negative, because the origin of a monotonic clock

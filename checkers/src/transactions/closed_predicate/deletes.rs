@@ -31,7 +31,8 @@ pub(in crate::transactions) fn despite_deletes(
 ) -> Option<Vec<Anomaly>> {
     let (deletes, mut certain) = (deletes_in_doubt(table), report.anomalies.clone());
     certain.retain(|anomaly| within(table, &deletes, anomaly).is_empty());
-    if !certain.is_empty() {
+    // Garbage may turn out to be an initial value, and then proves nothing.
+    if certain.iter().any(|it| it.kind != "garbage-read") {
         return Some(certain);
     }
     let remains = !may_vanish(table, report, check, &BTreeSet::new(), &mut BTreeSet::new());
