@@ -99,7 +99,11 @@ fn a_series_that_is_interrupted_between_runs_is_not_valid() {
 #[test]
 fn repeated_runs_stop_at_the_first_violation() {
     let bench = with_example();
-    let args = ["--seed", "7", "--nemesis", "none", "-t", "1s"];
+    // Followers never catch up, so each run with local reads finds a stale one.
+    let store = bench.folder.path().join("store.py");
+    let slow = std::fs::read_to_string(&store).unwrap().replace("EVERY = 0.02", "EVERY = 60");
+    std::fs::write(&store, slow).unwrap();
+    let args = ["--seed", "7", "--nemesis", "none", "-t", "1s", "--workload-opt", "cas=0"];
     let text = |args: &[&str]| bench.quorate(&[&["run", "store.toml"], args].concat());
     let valid = text(&[&args[..], &["--repeat", "3"]].concat());
     assert!(valid.expect(0).stdout.contains("3 runs: 3 valid"), "{}", valid.stdout);
@@ -123,7 +127,6 @@ fn repeated_runs_stop_at_the_first_violation() {
     assert!(regress().expect(1).stdout.contains("rerun   quorate regress findings/store-register"));
     let why = bench.quorate(&["why"]).stdout;
     assert!(why.contains("; do quorate regress findings/"), "{why}");
-    let store = bench.folder.path().join("store.py");
     let fixed =
         std::fs::read_to_string(&store).unwrap().replace(r#" and options.reads == "primary""#, "");
     std::fs::write(store, fixed).unwrap();

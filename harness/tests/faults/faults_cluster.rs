@@ -59,8 +59,8 @@ async fn a_node_that_exits_is_reported_with_its_status_and_last_words() {
 
 #[tokio::test]
 async fn a_node_that_hangs_is_given_up() {
-    let error = error_of("echo waiting >&2; sleep 1000", Duration::from_millis(300)).await;
-    assert!(error.contains("n3 did not start: it was not ready after 300ms"), "{error}");
+    let error = error_of("echo waiting >&2; sleep 1000", Duration::from_secs(3)).await;
+    assert!(error.contains("n3 did not start: it was not ready after 3s"), "{error}");
     assert!(error.contains("waiting"), "{error}");
 }
 

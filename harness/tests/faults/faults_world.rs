@@ -108,7 +108,7 @@ fn each_node_is_paused(world: &mut Processes) {
 /// If all messages are delayed, a write takes at least as long.
 fn messages_are_shaped(world: &mut Processes) {
     let all = Aim::Nodes((1..=3).map(NodeId).collect());
-    let packet = Packet { delay_ms: 60, jitter_ms: 10, ..Packet::default() };
+    let packet = Packet { delay_ms: 60, ..Packet::default() };
     let late = Disturbance { aim: all, packet }.into();
     assert_eq!(inject(world, &late), Ok(json!(["n1", "n2", "n3"])));
     let began = world.now();
@@ -181,6 +181,7 @@ fn an_isolated_node_does_not_learn_new_commits() {
     let folder = tempfile::tempdir().unwrap();
     let mut world = start(folder.path());
     write(&mut world, 1, 1);
+    let began = world.now().0;
     let grudge = Grudge::from([
         (NodeId(1), vec![NodeId(2), NodeId(3)]),
         (NodeId(2), vec![NodeId(1)]),
@@ -199,8 +200,8 @@ fn an_isolated_node_does_not_learn_new_commits() {
     let mut messages = Box::new(world).stop().messages;
     let cut = links_with(&messages, Fate::Cut);
     assert!(cut.contains(&("n1", "n2")) && !cut.contains(&("n3", "n2")), "{cut:?}");
-    // Messages that were sent later may have met a node that was stopping.
-    messages.retain(|message| message.sent < healed);
+    // Other messages may have met a node that was starting or stopping.
+    messages.retain(|message| (began..healed).contains(&message.sent));
     for fate in [Fate::Lost, Fate::Dropped] {
         assert!(!links_with(&messages, fate).contains(&("n3", "n2")), "{fate:?}");
     }

@@ -184,16 +184,32 @@ async fn a_refused_connection_is_reported_as_refused() {
 
 #[tokio::test]
 async fn the_outcome_is_unknown_after_a_timeout() {
+    let (addr, _) = server(&[Reaction::Hang]).await;
+    let total = Duration::from_secs(3);
+    let outcome =
+        client(Some(addr), Policy { attempt: total, total, ..once() }).call(N1, write()).await;
+    assert!(unknown(&outcome), "{outcome:?}");
+}
+
+#[tokio::test]
+async fn a_request_with_a_session_is_retried_after_a_timeout() {
     let (addr, count) = server(&[Reaction::Hang]).await;
-    let short = Policy {
+    let patient = Policy {
         is_external: false,
-        attempt: Duration::from_millis(60),
-        total: Duration::from_millis(200),
+        attempt: Duration::from_millis(200),
+        total: Duration::from_mins(1),
         pause: Duration::from_millis(1),
     };
-    let outcome = client(Some(addr), short).call(N1, write()).await;
-    assert!(unknown(&outcome), "{outcome:?}");
-    assert!(count.load(Ordering::SeqCst) > 1, "a request with a session is retried");
+    let mut client = client(Some(addr), patient);
+    let retried = async {
+        while count.load(Ordering::SeqCst) < 2 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        outcome = client.call(N1, write()) => panic!("{outcome:?}"),
+        () = retried => {}
+    }
 }
 
 #[tokio::test]

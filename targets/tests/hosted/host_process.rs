@@ -15,6 +15,9 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
+/// A time limit that is sufficient even on a very busy machine.
+const PATIENCE: Duration = Duration::from_mins(1);
+
 const ROLE: &str = "HOST_PROCESS_TEST_ROLE";
 const DATA: &str = "HOST_PROCESS_TEST_DATA";
 
@@ -75,23 +78,24 @@ impl Process {
         process
     }
 
-    async fn call(&self, op: kv::Op) -> Outcome {
+    async fn call(&self, op: kv::Op, total: Duration) -> Outcome {
         let book = AddressBook::default();
         book.set(NodeId(1), Some(self.ready["client"].as_str().unwrap().parse().unwrap()));
-        let total = Duration::from_secs(1);
         let policy = Policy { attempt: total, total, ..Policy::default() };
         let mut client = Client::new(book, policy).unwrap();
         client.call(NodeId(1), Request::Kv(kv::Request { op, session: None })).await
     }
 
     async fn write(&self, key: &str) {
-        let outcome = self.call(kv::Op::Write { key: key.into(), value: json!(1) }).await;
+        let outcome = self.call(kv::Op::Write { key: key.into(), value: json!(1) }, PATIENCE).await;
         assert_eq!(outcome, Outcome::Answered(Response::Kv(kv::Response::Done)));
     }
 
-    /// Checks whether a key has a value. A read of a key without a value is never answered.
-    async fn has(&self, key: &str) -> bool {
-        matches!(self.call(kv::Op::Read { key: key.into() }).await, Outcome::Answered(_))
+    /// Asserts whether a key has a value. A read of a key without a value is never answered.
+    async fn expect(&self, key: &str, has_value: bool) {
+        let limit = if has_value { PATIENCE } else { Duration::from_secs(1) };
+        let outcome = self.call(kv::Op::Read { key: key.into() }, limit).await;
+        assert_eq!(matches!(outcome, Outcome::Answered(_)), has_value, "{key}: {outcome:?}");
     }
 
     fn signal(&self, signal: &str) {
@@ -120,7 +124,8 @@ async fn a_node_announces_that_it_is_ready_and_stops_on_sigterm() {
     process.signal("-TERM");
     assert_eq!(process.child.wait().unwrap().code(), Some(0));
     let again = Process::start("free", dir.path());
-    assert!(again.has(&key).await, "a clean stop loses nothing");
+    // A clean stop loses nothing.
+    again.expect(&key, true).await;
 }
 
 #[tokio::test]
@@ -131,15 +136,15 @@ async fn unsynced_writes_survive_a_kill_but_not_a_power_failure() {
         let unsynced = format!("{}-1", Toy::UNSYNCED);
         process.write("synced").await;
         process.write(&unsynced).await;
-        assert!(process.has(&unsynced).await);
+        process.expect(&unsynced, true).await;
         process.child.kill().unwrap();
         process.child.wait().unwrap();
         if cuts_power {
             host::lose_unsynced(dir.path()).unwrap();
         }
         let again = Process::start("free", dir.path());
-        assert!(again.has("synced").await);
-        assert_eq!(again.has(&unsynced).await, !cuts_power);
+        again.expect("synced", true).await;
+        again.expect(&unsynced, !cuts_power).await;
     }
 }
 
