@@ -114,8 +114,10 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
         // No event precedes final reads at the very beginning, so a round after a change must do.
         let is_early =
             history.ops().next().is_some_and(|op| op.invoke.index.0 == 0 && is_final(&op));
-        let first =
-            history.ops().skip_while(|op| is_early && ASKS.contains(&op.verb())).find(is_final)?;
+        let first = history
+            .ops()
+            .skip_while(|op| is_early && (is_final(op) || ASKS.contains(&op.verb())))
+            .find(is_final)?;
         history.events().get((first.invoke.index.0 as usize).checked_sub(1)?)
     })
 }

@@ -322,7 +322,9 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         }
         // A comma separates options, but not the arguments and variables of a command.
         let mut parts = value.split([' ', '\n', ';', '&']).next().unwrap_or_default().split(',');
-        let has_next = parts.nth(1).is_none_or(|it| it.is_empty() || it.contains(['=', ':']));
+        let is_known = |it: &str| !it.is_empty() && HARMLESS.contains(&it) || it.starts_with('{');
+        let has_next = parts.next().is_some_and(is_known)
+            || parts.next().is_none_or(|it| it.is_empty() || it.contains(['=', ':']));
         let is_option = !is_argument && name.contains(char::is_lowercase) && has_next;
         let query = query_ends(text, begin).filter(|_| !value.starts_with(MARK));
         let stops = query.unwrap_or(if is_option { "\"'`\\;&," } else { "\"'`\\;&" });
@@ -372,6 +374,7 @@ mod tests {
             ("redis://p@h:1 rediss://p@h", "redis://*@h:1 rediss://*@h"),
             ("nats://me@x.org:p@h:1 redis://p@w@h:1", "nats://me@x.org:*@h:1 redis://*@h:1"),
             ("'host=h password=a,b user=c'", "'host=h password=* user=c'"),
+            ("-o use_token=true,ro,password={pw},ro", "-o use_token=true,ro,password={pw},ro"),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),

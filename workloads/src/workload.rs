@@ -88,6 +88,14 @@ pub fn is_change(f: &str, value: &Value) -> bool {
     has_step(value, &["delete"]) || has_writes(value) || names.split(' ').any(|name| name == f)
 }
 
+/// Checks whether an operation that returned this `result` has changed something. A delete has not
+/// if its transaction found no row.
+pub fn has_changed(f: &str, result: &Value) -> bool {
+    let finds_nothing = |step: &Value| matches!(step.as_list(), Some([f, _, Value::Null]) if f.as_str() == Some("r"));
+    let is_idle = has_step(result, &["delete"]) && result.items_or_self().iter().any(finds_nothing);
+    is_change(f, result) && !is_idle
+}
+
 /// Checks whether the value of an operation is a transaction with a step that writes.
 pub fn has_writes(value: &Value) -> bool {
     has_step(value, &["w", "append", "insert"])

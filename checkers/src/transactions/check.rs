@@ -317,6 +317,13 @@ fn without_dirty_reads(
     if report.anomalies.is_empty() { CheckerReport::unknown(UNLESS_DIRTY.into()) } else { report }
 }
 
+/// Returns whether a report has anomalies other than garbage reads, and all of these fit. Garbage
+/// may turn out to be an initial value, and must not make the others look certain.
+fn all_but_garbage(report: &CheckerReport, fits: impl Fn(&Anomaly) -> bool) -> bool {
+    let others = || report.anomalies.iter().filter(|it| it.kind != AnomalyKind::GarbageRead.name());
+    others().next().is_some() && others().all(fits)
+}
+
 /// Returns whether all violations may need a writer of unknown outcome while dirty reads are
 /// allowed. A read then does not show that it committed. Elle makes no such exception for cycles.
 fn may_rest_on_dirty_reads(
@@ -335,14 +342,14 @@ fn may_rest_on_dirty_reads(
         }
         None => false,
     };
-    !forbidden.contains(AnomalyKind::G1a) && report.anomalies.iter().all(needs_commit)
+    !forbidden.contains(AnomalyKind::G1a) && all_but_garbage(report, needs_commit)
 }
 
 /// Returns whether the only violations are cycles while reads of a list disagree and dirty reads
 /// are allowed. A read then does not show the final order of a list.
 fn may_rest_on_order(report: &CheckerReport, options: &Options) -> bool {
     report.figures.found.contains_key(AnomalyKind::IncompatibleOrder.name())
-        && report.anomalies.iter().all(|it| AnomalyKind::of(it) >= Some(AnomalyKind::G0))
+        && all_but_garbage(report, |it| AnomalyKind::of(it) >= Some(AnomalyKind::G0))
         && !options.forbidden().contains(AnomalyKind::G1a)
 }
 
@@ -373,7 +380,7 @@ fn may_rest_on_retries(report: &CheckerReport, table: &Table, options: &Options)
         Some(kind) => kind >= FutureRead || !forbidden.contains(kind),
         None => false,
     };
-    !forbidden.contains(G1a) && report.anomalies.iter().all(needs_writers)
+    !forbidden.contains(G1a) && all_but_garbage(report, needs_writers)
 }
 
 /// Returns the invocations of the transactions that count as committed.

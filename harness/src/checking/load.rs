@@ -8,7 +8,7 @@ use crate::run::remarks;
 use crate::run::results::{self, file};
 use crate::terminal::output::is_same;
 use crate::usage::{file_error, usage_error, usage_error_from};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use flate2::bufread::MultiGzDecoder;
 use quorate_checkers::format::{self, Format};
 use quorate_checkers::history::jsonl::LINE_MAX;
@@ -316,10 +316,11 @@ impl Source<'_> {
         Ok((unpacked, packed))
     }
 
-    /// Returns the content if it is a text of at most [`GREP_MAX`] bytes.
-    fn as_text(&mut self) -> Option<String> {
-        let text = io::read_to_string(self.open().ok()?.0.take(GREP_MAX as u64 + 1)).ok()?;
-        (text.len() <= GREP_MAX).then_some(text)
+    /// Returns the content if it has at most [`GREP_MAX`] bytes.
+    fn as_bytes(&mut self) -> Option<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.open().ok()?.0.take(GREP_MAX as u64 + 1).read_to_end(&mut bytes).ok()?;
+        (bytes.len() <= GREP_MAX).then_some(bytes)
     }
 
     /// Returns the content for a reader of this format. Streams and compressed files are limited
@@ -447,8 +448,13 @@ fn read(
     let parsed = parse(&mut source, &origin, format, options);
     // The reader of logs may take the marks of grep for parts of its lines.
     let is_plain = torn_allowed || parsed.as_ref().is_ok_and(|(_, it)| *it != Format::JepsenLog);
-    let text = if is_plain { None } else { source.as_text() };
+    let bytes = (!is_plain).then(|| source.as_bytes()).flatten().unwrap_or_default();
+    let is_text = str::from_utf8(&bytes).is_ok();
+    // Only a log may have other bytes than text.
+    let text = (is_text || parsed.is_ok()).then(|| String::from_utf8_lossy(&bytes));
     let mut loaded = if let Some(selection) = text.and_then(|text| grep::selection(&text)) {
+        let why = "has marks of grep and bytes that are not UTF-8; convert it with iconv";
+        ensure!(is_text, usage_error(format!("{origin} {why}")));
         let mut source = Source::Stream(Replay::new(io::Cursor::new(selection.text), None));
         let options = format::Options { has_gaps: selection.has_gaps, ..options };
         let (mut loaded, format) = parse(&mut source, &origin, format, options)?;

@@ -275,7 +275,8 @@ fn writers<'a>(history: &'a History, part: &'a History) -> BTreeMap<KeyedValue<'
         }
     }
     let mut counts = BTreeMap::new();
-    for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
+    // A dirty read may have seen the attempt of a transaction that aborted.
+    for op in history.ops().filter(|op| op.outcome != EventType::Fail || op.verb() == "txn") {
         let written = if op.verb() == "txn" { request(&op) } else { op.written() };
         let writes = accesses(&op, written).filter(|it| !matches!(it.0, "r" | "read"));
         for value in writes.map(|it| (op.key(), it.1, it.2)).filter(|it| found.contains(it)) {

@@ -7,7 +7,7 @@ use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
-use quorate_workloads::workload::{self, has_writes};
+use quorate_workloads::workload::{self, has_changed, has_writes};
 use std::collections::BTreeSet;
 
 /// If no larger share of the operations succeeds after the first fault, the run has tested nothing.
@@ -87,7 +87,7 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     let end = final_phase::begin(history)?;
     let changes = || history.ops().filter(|op| op.invoke.index < end.index && is_change(op));
     let last = changes().last()?;
-    let successes = changes().filter(|op| op.outcome == EventType::Ok);
+    let successes = changes().filter(|op| op.output().is_some_and(|it| has_changed(op.f(), it)));
     let changed = successes.filter_map(|op| Some(op.complete?.time())).max();
     if changed >= Some(healed.time()) {
         return None;
@@ -207,6 +207,15 @@ mod tests {
             events.extend(vec![op("acquire", "2", Some("fail")); 20]);
             events.push(op("acquire", "3", Some(last)));
             assert_eq!(stuck_locks(&history(&events)).is_none(), last == "ok");
+        }
+    }
+
+    #[test]
+    fn a_delete_without_a_row_does_not_end_a_stall() {
+        for found in [Value::Null, Value::Int(5)] {
+            let step = |f: &str, value: &Value| Value::list([f.into(), 1.into(), value.clone()]);
+            let steps = Value::list([step("r", &found), step("delete", &Value::Null)]);
+            assert_eq!(has_changed("txn", &steps), !found.is_null());
         }
     }
 

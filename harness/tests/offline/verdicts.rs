@@ -82,6 +82,23 @@ fn the_colours_of_grep_hide_no_event() {
 }
 
 #[test]
+fn the_marks_of_grep_are_not_overlooked_in_a_log_that_is_not_utf8() {
+    let folder = tempfile::tempdir().unwrap();
+    let ops: [&[u8]; 3] =
+        [b":invoke :read nil", b":fail :read nil zur\xFCck", b":invoke :read nil"];
+    let line = |(at, op)| {
+        [format!("{}:INFO  jepsen.util - 0 ", 3 * at + 1).as_bytes(), op, b"\n"].concat()
+    };
+    fs::write(
+        folder.path().join("log"),
+        ops.into_iter().enumerate().flat_map(line).collect::<Vec<_>>(),
+    )
+    .unwrap();
+    let output = quorate(folder.path(), &["check", "log"]);
+    assert!(String::from_utf8_lossy(&output.stderr).contains("marks of grep and bytes"));
+}
+
+#[test]
 fn a_lock_may_have_more_waiters_than_a_search_can_hold() {
     let event = |client: u32, kind, f| format!("{client} :{kind} :{f} nil\n");
     let waiters = (0..1100).map(|client| event(client, "invoke", "acquire"));

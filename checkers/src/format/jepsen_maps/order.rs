@@ -58,14 +58,15 @@ fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
 }
 
 /// Fails if the indices go back and a process has one of them twice. That is how a second test
-/// looks, whose database may have been new. Parts without an order need no such doubt.
+/// looks, whose database may have been new.
 pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
-    if seams(drafts).next().is_none() || has_unordered_parts(drafts) {
-        return Ok(());
-    }
-    let mut seen = BTreeSet::new();
-    let mut invocations = recorded_by_clients(drafts).filter(|it| it.kind == EventType::Invoke);
-    let again = invocations.find(|it| it.index.zip(it.process).is_some_and(|it| !seen.insert(it)));
+    let (mut seen, goes_back) = (BTreeSet::new(), seams(drafts).next().is_some());
+    // An invocation and its completion may share an index, and timeouts may have a placeholder.
+    let mut events =
+        recorded_by_clients(drafts).take_while(|_| goes_back).filter(|it| !is_timeout(it));
+    let again = events.find(|it| {
+        it.index.zip(it.process).is_some_and(|at| !seen.insert((at, it.kind == EventType::Invoke)))
+    });
     let why = "this process had this index before. If a second test begins here, split the file; \
                otherwise record times and no indices";
     again.map_or(Ok(()), |draft| Err((draft.at, syntax(why))))

@@ -129,7 +129,7 @@ impl Clients {
             (_, None) => return Ok(None),
             (Answer::Completion(completion), Some(invocation)) => (completion, invocation),
             (Answer::Outcome(outcome), Some(invocation)) => {
-                workload.learn(slot.process + 1, &outcome);
+                workload.learn(slot.process_at(invocation.node.unwrap_or(slot.node)) + 1, &outcome);
                 (workload.decode(&invocation, outcome), invocation)
             }
         };
