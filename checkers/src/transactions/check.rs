@@ -231,6 +231,12 @@ fn expect_certain(
     let clean = if is_doubted { table.without_reads_of_retries() } else { None };
     let mut rest = clean.as_ref().map(|clean| recheck(clean, UNLESS_DIRTY)).transpose()?;
     let table = clean.as_ref().unwrap_or(table);
+    // An assumed abort must not make the element of its retry look like a duplicate.
+    let aborted = |table: &Table| {
+        let table = table.with_unknown_as_aborted();
+        let clean = (workload == Workload::Append).then(|| table.without_reads_of_retries());
+        clean.flatten().unwrap_or(table)
+    };
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
     let open = table.txns().iter().filter(|txn| txn.outcome == Outcome::Info);
     let open: BTreeSet<_> = open.map(|txn| txn.complete.or(txn.invoke)).collect();
@@ -243,7 +249,7 @@ fn expect_certain(
                    Their writes were read, but these may have been dirty reads.";
         // Aborted reads of registers would end the search for other violations.
         let unread = (workload == Workload::Register).then(|| table.without_reads_of_unknown());
-        let table = unread.as_ref().unwrap_or(table).with_unknown_as_aborted();
+        let table = aborted(unread.as_ref().unwrap_or(table));
         let rest = rest.insert(recheck(&table, why)?);
         // These aborts are only assumed.
         rest.anomalies.retain(|it| it.kind != AnomalyKind::DirtyUpdate.name() || !is_open(it));
@@ -253,7 +259,7 @@ fn expect_certain(
         }
     }
     if may_rest_on_order(rest.as_ref().unwrap_or(report), options) {
-        let table = table.with_unknown_as_aborted();
+        let table = aborted(table);
         let disputed = list_append::disputed_keys(&table, &list_append::infer(&table, stop));
         // A stopped inference may have missed some.
         if !disputed.is_empty() || stop.has_stopped() {

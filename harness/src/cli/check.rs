@@ -318,9 +318,8 @@ fn options_of(
     ];
     options.extend(rules.iter().filter(|it| it.1).map(|it| format!("--{}-keys", it.0)));
     options.extend(claims.bank.total.map(|it| format!("--workload-opt total={it}")));
-    if claims.bank.negative == Some(true) {
-        options.push("--workload-opt negative-balances=yes".to_owned());
-    }
+    let negative = claims.bank.negative.map(|it| if it { "yes" } else { "no" });
+    options.extend(negative.map(|it| format!("--workload-opt negative-balances={it}")));
     if claims.variant != Variant::Plain {
         let name = claims.variant.name().trim_end_matches("-linearizable");
         options.push(format!("--variant {name}"));
