@@ -16,7 +16,7 @@ use std::process::ExitCode;
     after_help = "Examples:\n  quorate report results/latest\n  quorate report my-history.jsonl"
 )]
 pub struct Args {
-    /// A run folder [default: results/latest], or a history, whose report becomes ./report.html.
+    /// A run folder [default: results/latest], or a history, whose report replaces ./report.html.
     /// `quorate check --html` has more options
     #[arg(value_name = "RUN|HISTORY")]
     run: Option<PathBuf>,
@@ -35,7 +35,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         ensure!(!Path::new(file::PLAN).exists(), usage_error(why));
         let request =
             Request::choose(&loaded.history, loaded.plan.as_ref(), None, &ModelOptions::default())?;
-        request.source.iter().for_each(|source| errln!("{source}"));
+        if let Some(source) = &request.source {
+            errln!("{source}\nfor such options, use `quorate check HISTORY --html FILE`");
+        }
         let page = report::of_history(&loaded.history, &loaded.check(&request));
         output::write(Path::new(file::REPORT), |out| Ok(out.write_all(page.as_bytes())?))?;
         outln!("{}", file::REPORT);
