@@ -329,9 +329,9 @@ impl<'a> Queue<'a> {
                      empty later."
                 ),
                 _ => format!(
-                    "Of {there} messages{of} that were never delivered, such as {value}, \
-                     operations without a result can explain only {held}. The queue was empty \
-                     later."
+                    "Of {there} messages{of} that were never delivered, at least {lost} must be \
+                     lost. The queue was empty later, and operations without a result can have \
+                     taken only {held}. Message {value} is one of the {there}."
                 ),
             });
         }

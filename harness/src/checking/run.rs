@@ -92,7 +92,7 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     if changed >= Some(healed.time()) {
         return None;
     } else if last.end().is_some_and(|it| it < healed.index) {
-        let why = "the last changes failed, and the workload had no more to try; for \
+        let why = "the last changes had no effect, and the workload had no more to try; for \
                    `closed-predicate`, raise its option `rows`";
         return Some(why.to_owned());
     }

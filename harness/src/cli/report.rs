@@ -33,10 +33,11 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let Some((plan, folder)) = loaded.run() else {
         let why = "report.html belongs to the run here; use `quorate check HISTORY --html FILE`";
         ensure!(!Path::new(file::PLAN).exists(), usage_error(why));
+        args.run.iter().try_for_each(|history| load::protect(history, Path::new(file::REPORT)))?;
         let request =
             Request::choose(&loaded.history, loaded.plan.as_ref(), None, &ModelOptions::default())?;
         if let Some(source) = &request.source {
-            errln!("{source}\nfor such options, use `quorate check HISTORY --html FILE`");
+            errln!("{source}\nto choose the checks, use `quorate check HISTORY --html FILE`");
         }
         let page = report::of_history(&loaded.history, &loaded.check(&request));
         output::write(Path::new(file::REPORT), |out| Ok(out.write_all(page.as_bytes())?))?;
