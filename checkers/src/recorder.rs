@@ -41,7 +41,8 @@
 //!
 //! [`Recorder::invoke`] accepts every operation that [`ModelKind`] lists. The type of the object
 //! is guessed from the operations, or given by name ([`Recorder::assert_model`]). Results are
-//! what methods in Rust usually return: `()`, a `bool` or an `Option`.
+//! what methods in Rust usually return: `()`, a `bool` or an `Option`. The `remove` of a set must
+//! return a `bool`, because `None` looks like `()`.
 //!
 //! ```
 //! use quorate_checkers::Recorder;

@@ -310,14 +310,22 @@ fn detach_unfinished(drafts: &mut [Draft], has_gaps: bool, notes: &mut Notes) {
     }
 }
 
+/// How the names of fields begin that people use instead of `process`.
+const CLIENTS: [&str; 6] = ["client", "thread", "worker", "session", "proc", "pid"];
+
 /// Assigns a process to each event that has none.
 fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> ParseResult<()> {
     let mut fresh = unused_processes(drafts);
     let mut open: Vec<(u64, Name, Value)> = Vec::new();
     // Go's `omitempty` drops the number 0. New processes would hide the order of that client.
     let has = |number| drafts.iter().any(|draft| draft.process == Some(Process::Client(number)));
-    if let Some(draft) = drafts.iter().find(|it| it.process.is_none()).filter(|_| has(1) && !has(0))
-    {
+    let lacks_zero = has(1) && !has(0);
+    // So they would if another field names it.
+    let names_client = |(name, _): &(Name, Value)| {
+        CLIENTS.iter().any(|it| name.as_str().to_lowercase().starts_with(it))
+    };
+    let mut bare = drafts.iter().filter(|it| it.process.is_none());
+    if let Some(draft) = bare.find(|it| lacks_zero || it.extra.iter().any(names_client)) {
         return Err((draft.at, ReadErrorKind::Missing { field: "process", expected: PROCESS }));
     }
     for draft in drafts.iter_mut().filter(|draft| draft.process.is_none()) {

@@ -124,8 +124,16 @@ fn needs_changes(history: &History, kind: ModelKind) -> bool {
             history.ops().last().is_some_and(|op| op.verb() == "release")
         }
         // Without its take, an item would seem to be there; without an add, to be duplicated.
-        _ => kind.is_container() && repeats_items(history, kind),
+        _ => kind.is_container() && (repeats_items(history, kind) || may_take_rest(history)),
     }
+}
+
+/// Returns whether a take of unknown outcome may have removed an item that no other take returned.
+fn may_take_rest(history: &History) -> bool {
+    let changes = || history.ops().filter(|op| !observes(op));
+    let taken: BTreeSet<_> = changes().filter(takes).filter_map(|op| op.output()).collect();
+    changes().any(|op| takes(&op) && op.outcome != EventType::Ok)
+        && changes().any(|op| !takes(&op) && !taken.contains(op.input()))
 }
 
 /// Returns a few operations of a key that fail on their own (not necessarily the fewest), by

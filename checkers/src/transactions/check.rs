@@ -10,7 +10,7 @@ use super::report::{Inference, STEPS_OTHERS, add_boundary, conclude};
 use super::scratch::Scratch;
 use super::shape::{initial_is_list, not_a_transaction, table_of};
 use super::stop::{LATE, Stop};
-use super::table::{Outcome, Table};
+use super::table::{MicroOp, Outcome, Table};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
 use crate::evidence::Cycle;
 use crate::history::{History, OpIndex};
@@ -216,21 +216,29 @@ fn keep_certain(report: &mut CheckerReport, certain: Vec<Anomaly>) {
 /// options. Each doubt concerns what the earlier ones have left.
 fn expect_certain(
     report: &CheckerReport,
-    table: &Table,
+    whole: &Table,
     workload: Workload,
     options: &Options,
     stop: &Stop<'_>,
     check: &dyn Fn(&Table) -> CheckerReport,
 ) -> Result<Vec<Anomaly>, String> {
+    let open = whole.txns().iter().filter(|txn| txn.outcome == Outcome::Info);
+    let open: BTreeSet<_> = open.map(|txn| txn.complete.or(txn.invoke)).collect();
+    let is_open = |it: &Anomaly| it.ops.iter().any(|event| open.contains(&Some(*event)));
     let recheck = |table: &Table, why: &str| {
-        let rest = check(table);
-        if rest.valid == Valid::False { Ok(rest) } else { Err(why.to_owned()) }
+        let mut rest = check(table);
+        // A transaction of unknown outcome is only assumed to have aborted.
+        let is_assumed = !table.txns().iter().any(|txn| txn.outcome == Outcome::Info);
+        let is_dirty = |it: &Anomaly| it.kind == AnomalyKind::DirtyUpdate.name() && is_open(it);
+        rest.anomalies.retain(|it| !is_assumed || !is_dirty(it));
+        let remains = rest.valid == Valid::False && !rest.anomalies.is_empty();
+        remains.then_some(rest).ok_or_else(|| why.to_owned())
     };
     let is_doubted =
-        workload != Workload::ClosedPredicate && may_rest_on_retries(report, table, options);
-    let clean = if is_doubted { table.without_reads_of_retries() } else { None };
+        workload != Workload::ClosedPredicate && may_rest_on_retries(report, whole, options);
+    let clean = if is_doubted { whole.without_reads_of_retries() } else { None };
     let mut rest = clean.as_ref().map(|clean| recheck(clean, UNLESS_DIRTY)).transpose()?;
-    let table = clean.as_ref().unwrap_or(table);
+    let table = clean.as_ref().unwrap_or(whole);
     // An assumed abort must not make the element of its retry look like a duplicate.
     let aborted = |table: &Table| {
         let table = table.with_unknown_as_aborted();
@@ -238,9 +246,6 @@ fn expect_certain(
         clean.flatten().unwrap_or(table)
     };
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
-    let open = table.txns().iter().filter(|txn| txn.outcome == Outcome::Info);
-    let open: BTreeSet<_> = open.map(|txn| txn.complete.or(txn.invoke)).collect();
-    let is_open = |it: &Anomaly| it.ops.iter().any(|event| open.contains(&Some(*event)));
     if (workload != Workload::Register || is_searched)
         && may_rest_on_dirty_reads(rest.as_ref().unwrap_or(report), options, is_open)
         && !open.is_empty()
@@ -251,22 +256,22 @@ fn expect_certain(
         let unread = (workload == Workload::Register).then(|| table.without_reads_of_unknown());
         let table = aborted(unread.as_ref().unwrap_or(table));
         let rest = rest.insert(recheck(&table, why)?);
-        // These aborts are only assumed.
-        rest.anomalies.retain(|it| it.kind != AnomalyKind::DirtyUpdate.name() || !is_open(it));
-        rest.anomalies.first().ok_or(why)?;
         if workload == Workload::ClosedPredicate {
             rest.anomalies = expect_certain_rows(rest, &table, options, stop, check)?;
         }
     }
-    if may_rest_on_order(rest.as_ref().unwrap_or(report), options) {
-        let table = aborted(table);
-        let disputed = list_append::disputed_keys(&table, &list_append::infer(&table, stop));
+    if report.figures.found.contains_key(AnomalyKind::IncompatibleOrder.name())
+        && may_rest_on_order(rest.as_ref().unwrap_or(report), options)
+    {
+        // A read of a retry still shows the order of the other elements.
+        let all = whole.with_unknown_as_aborted();
+        let disputed = list_append::disputed_keys(&all, &list_append::infer(&all, stop));
         // A stopped inference may have missed some.
         if !disputed.is_empty() || stop.has_stopped() {
             let why = "Some reads of a list show a cycle, but others show another order of the \
                        same appends. Either may have been dirty reads.";
-            let undisputed = table.without_reads(|op| disputed.binary_search(&op.key).is_ok());
-            rest = Some(recheck(&undisputed, why)?);
+            let is_disputed = |op: &MicroOp| disputed.binary_search(&op.key).is_ok();
+            rest = Some(recheck(&aborted(table).without_reads(is_disputed), why)?);
         }
     }
     if workload == Workload::ClosedPredicate {
@@ -351,11 +356,10 @@ fn may_rest_on_dirty_reads(
     !forbidden.contains(AnomalyKind::G1a) && all_but_garbage(report, needs_commit)
 }
 
-/// Returns whether the only violations are cycles while reads of a list disagree and dirty reads
-/// are allowed. A read then does not show the final order of a list.
+/// Returns whether the only violations are cycles while dirty reads are allowed. Reads that
+/// disagree then do not show the final order of a list.
 fn may_rest_on_order(report: &CheckerReport, options: &Options) -> bool {
-    report.figures.found.contains_key(AnomalyKind::IncompatibleOrder.name())
-        && all_but_garbage(report, |it| AnomalyKind::of(it) >= Some(AnomalyKind::G0))
+    all_but_garbage(report, |it| AnomalyKind::of(it) >= Some(AnomalyKind::G0))
         && !options.forbidden().contains(AnomalyKind::G1a)
 }
 

@@ -172,7 +172,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
                 let options = options_of(args, plan, &small, &request.claims, verdict).join(" ");
                 write_minimal(path, small, loaded, options, deadline)?;
             }
-            Some(None) => errln!("{} was not written: no violation was found", path.display()),
+            Some(None) => errln!("no minimal history was written: the verdict is not \"invalid\""),
             None => write_text(path, None)?,
         }
     }

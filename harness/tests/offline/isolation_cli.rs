@@ -319,7 +319,7 @@ fn a_small_failing_history_is_written() {
     expect(&small, &["--model", "serializable"], 1, "G2-item");
     assert!(fs::read_to_string(&small).unwrap().lines().count() <= 6);
     let none = ["--model", "read-committed", "--minimal", small.to_str().unwrap()];
-    expect(&path, &none, 0, "no violation was found");
+    expect(&path, &none, 0, "no minimal history was written");
 }
 
 #[test]

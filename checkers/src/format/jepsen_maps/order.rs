@@ -57,9 +57,14 @@ fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
     indexed().zip(indexed().skip(1)).filter(|(a, b)| drafts[*b].index < drafts[*a].index)
 }
 
-/// Fails if the indices go back and a process has one of them twice. That is how a second test
-/// looks, whose database may have been new.
+/// Fails if the indices go back and a process has one of them twice, or if there are none and the
+/// times begin again. That is how a second test looks, whose database may have been new.
 pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
+    if drafts.iter().all(|it| it.index.is_none()) {
+        let why = "the times of this process begin again. If a second test begins here, split the \
+                   file; if the lines are in the order of real time, give each an `index`";
+        return begins_again(drafts).map_or(Ok(()), |draft| Err((draft.at, syntax(why))));
+    }
     let (mut seen, goes_back) = (BTreeSet::new(), seams(drafts).next().is_some());
     // An invocation and its completion may share an index, and timeouts may have a placeholder.
     let mut events =
@@ -70,6 +75,20 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
     let why = "this process had this index before. If a second test begins here, split the file; \
                otherwise record times and no indices";
     again.map_or(Ok(()), |draft| Err((draft.at, syntax(why))))
+}
+
+/// Returns an operation that began before the previous one of its process, by more than half of
+/// the time that all earlier lines span. A correction of the clock is smaller.
+fn begins_again(drafts: &[Draft]) -> Option<&Draft> {
+    let has_invocations = recorded_by_clients(drafts).any(|it| it.kind == EventType::Invoke);
+    let first = if has_invocations { EventType::Invoke } else { EventType::Ok };
+    let (mut own, mut least, mut most) = (BTreeMap::new(), u64::MAX, 0);
+    recorded_by_clients(drafts).filter(|it| it.kind == first).find(|draft| {
+        let Some(Nanos(time)) = draft.time else { return false };
+        (least, most) = (least.min(time), most.max(time));
+        own.insert(draft.process, time)
+            .is_some_and(|it| it.saturating_sub(time) > (most - least) / 2)
+    })
 }
 
 /// Adds the same amount to all times if some are negative, because the origin of a monotonic clock

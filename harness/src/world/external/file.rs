@@ -18,6 +18,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use toml::de::{DeTable, DeValue};
 
+/// Commands whose server is the child of a daemon, and so no process of the node.
+const BY_DAEMONS: [&str; 5] =
+    ["docker run", "docker start", "docker compose", "docker-compose", "systemctl start"];
 /// The default time limit of an operation.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The default time in which nodes must become ready.
@@ -186,6 +189,15 @@ impl TargetFile {
         }
         if (1..=nodes).any(|node| self.commands(node).start.is_some() != self.starts_nodes()) {
             return Err("set `start` for all nodes or for none".into());
+        }
+        let starts: Vec<_> = (1..=nodes).filter_map(|node| self.commands(node).start).collect();
+        let lines =
+            || starts.iter().flat_map(|it| it.lines()).filter_map(|it| it.split('#').next());
+        if let Some(by) = BY_DAEMONS.iter().find(|by| lines().any(|it| it.contains(**by))) {
+            return Err(format!(
+                "`start` uses `{by}`, so a daemon would start the server, and kills and pauses \
+                 would miss it: start the server itself, or run a Compose file"
+            ));
         }
         Ok(())
     }

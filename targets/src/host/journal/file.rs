@@ -34,7 +34,17 @@ pub(crate) struct JournalFile {
     sync_marker: Arc<File>,
     /// The lock on the directory. The kernel releases it when the process ends, even after
     /// `kill -9`. A replacement shares it, because its rename may outlive a node that stops.
-    lock: Arc<File>,
+    lock: Arc<Lock>,
+}
+
+/// A locked file. Closing it would not release it while a forked child still has a copy.
+#[derive(Debug)]
+struct Lock(File);
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        let _ = self.0.unlock();
+    }
 }
 
 impl JournalFile {
@@ -177,11 +187,11 @@ fn create(path: PathBuf) -> io::Result<File> {
     OpenOptions::new().create(true).truncate(false).write(true).open(path)
 }
 
-fn lock(dir: &Path) -> Result<File, JournalError> {
+fn lock(dir: &Path) -> Result<Lock, JournalError> {
     let unusable = |source| JournalError::Dir { dir: dir.to_owned(), source };
     let file = create(dir.join("lock")).map_err(unusable)?;
     match file.try_lock() {
-        Ok(()) => Ok(file),
+        Ok(()) => Ok(Lock(file)),
         Err(TryLockError::WouldBlock) => Err(JournalError::Locked { dir: dir.to_owned() }),
         Err(TryLockError::Error(source)) => Err(unusable(source)),
     }

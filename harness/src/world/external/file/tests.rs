@@ -41,6 +41,7 @@ fn only_the_nodes_of_a_run_need_commands() {
     for (text, part) in [
         ("[node.n1]\nclient = 'c'", "`client` is missing for n2"),
         ("client = 'c'\n[node.n1]\nstart = 's'", "for all nodes or for none"),
+        ("client = 'c'\nstart = 'exec docker run --rm redis'", "would miss it"),
     ] {
         assert!(parse(text).unwrap().check_nodes(2).unwrap_err().contains(part));
         assert!(parse(&format!("nodes = 2\n{text}")).unwrap_err().contains(part));
