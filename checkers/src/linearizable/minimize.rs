@@ -123,6 +123,8 @@ fn needs_changes(history: &History, kind: ModelKind) -> bool {
         ModelKind::Mutex | ModelKind::OwnedLock => {
             history.ops().last().is_some_and(|op| op.verb() == "release")
         }
+        // Two greater items may only together cover a slow take.
+        ModelKind::PriorityQueue => true,
         // Without its take, an item would seem to be there; without an add, to be duplicated.
         _ => kind.is_container() && (repeats_items(history, kind) || may_take_rest(history)),
     }

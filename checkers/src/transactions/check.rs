@@ -260,7 +260,9 @@ fn expect_certain(
             rest.anomalies = expect_certain_rows(rest, &table, options, stop, check)?;
         }
     }
-    if report.figures.found.contains_key(AnomalyKind::IncompatibleOrder.name())
+    let disagrees =
+        |it: &CheckerReport| it.figures.found.contains_key(AnomalyKind::IncompatibleOrder.name());
+    if rest.iter().chain([report]).any(disagrees)
         && may_rest_on_order(rest.as_ref().unwrap_or(report), options)
     {
         // A read of a retry still shows the order of the other elements.

@@ -60,9 +60,8 @@ fn initial_value(text: &str) -> Result<Value> {
             Err(usage_error(format!("--initial {text} is not a JSON number, or is too large")))
         }
         None if matches!(text, "nil" | "None" | "NULL" | "True" | "False")
-            || text.contains(['[', '{'])
-            || text.starts_with('(')
-            || Value::from_json(&format!("[{text}]")).is_some() && text.contains(',') =>
+            || text.contains(['[', '{', ','])
+            || text.starts_with('(') =>
         {
             Err(usage_error(format!(
                 "--initial {text} is not JSON; write it like null, false or '[\"a\",\"b\"]', with \

@@ -60,10 +60,10 @@ fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
 /// Fails if the indices go back and a process has one of them twice, or if there are none and the
 /// times begin again. That is how a second test looks, whose database may have been new.
 pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
-    if drafts.iter().all(|it| it.index.is_none()) {
+    if let Some(draft) = begins_again(drafts) {
         let why = "the times of this process begin again. If a second test begins here, split the \
                    file; if the lines are in the order of real time, give each an `index`";
-        return begins_again(drafts).map_or(Ok(()), |draft| Err((draft.at, syntax(why))));
+        return Err((draft.at, syntax(why)));
     }
     let (mut seen, goes_back) = (BTreeSet::new(), seams(drafts).next().is_some());
     // An invocation and its completion may share an index, and timeouts may have a placeholder.
@@ -77,17 +77,17 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
     again.map_or(Ok(()), |draft| Err((draft.at, syntax(why))))
 }
 
-/// Returns an operation that began before the previous one of its process, by more than half of
-/// the time that all earlier lines span. A correction of the clock is smaller.
+/// Returns an operation without an index that began in the first half of the time that its process
+/// has been active, or earlier. A correction of the clock is smaller.
 fn begins_again(drafts: &[Draft]) -> Option<&Draft> {
     let has_invocations = recorded_by_clients(drafts).any(|it| it.kind == EventType::Invoke);
     let first = if has_invocations { EventType::Invoke } else { EventType::Ok };
-    let (mut own, mut least, mut most) = (BTreeMap::new(), u64::MAX, 0);
+    let mut spans = BTreeMap::new();
     recorded_by_clients(drafts).filter(|it| it.kind == first).find(|draft| {
         let Some(Nanos(time)) = draft.time else { return false };
-        (least, most) = (least.min(time), most.max(time));
-        own.insert(draft.process, time)
-            .is_some_and(|it| it.saturating_sub(time) > (most - least) / 2)
+        let (begin, end) = spans.entry(draft.process).or_insert((time, time));
+        *end = time.max(*end);
+        draft.index.is_none() && time < *end && time <= begin.midpoint(*end)
     })
 }
 

@@ -200,7 +200,8 @@ fn external(
         let others = text::join(promises.keys().filter(|other| *other != wanted), ", ");
         errln!("running the workload {wanted}; choose another with --workload: {others}");
     }
-    file.check_nodes(nodes).map_err(|why| usage_error(format!("{argument}: {why}")))?;
+    let checked = file.check_nodes(nodes).and_then(|()| file.check_start(nodes));
+    checked.map_err(|why| usage_error(format!("{argument}: {why}")))?;
     let mut plan = Plan::new(name, entry.name, nodes);
     for (name, value) in target_options {
         plan.target_options.insert(name.clone(), secret::hide_option(&name, &value));

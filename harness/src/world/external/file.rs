@@ -20,7 +20,7 @@ use toml::de::{DeTable, DeValue};
 
 /// Commands whose server is the child of a daemon, and so no process of the node.
 const BY_DAEMONS: [&str; 5] =
-    ["docker run", "docker start", "docker compose", "docker-compose", "systemctl start"];
+    ["docker run ", "docker start ", "docker compose ", "docker-compose ", "systemctl start "];
 /// The default time limit of an operation.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The default time in which nodes must become ready.
@@ -190,16 +190,20 @@ impl TargetFile {
         if (1..=nodes).any(|node| self.commands(node).start.is_some() != self.starts_nodes()) {
             return Err("set `start` for all nodes or for none".into());
         }
-        let starts: Vec<_> = (1..=nodes).filter_map(|node| self.commands(node).start).collect();
-        let lines =
-            || starts.iter().flat_map(|it| it.lines()).filter_map(|it| it.split('#').next());
-        if let Some(by) = BY_DAEMONS.iter().find(|by| lines().any(|it| it.contains(**by))) {
-            return Err(format!(
-                "`start` uses `{by}`, so a daemon would start the server, and kills and pauses \
-                 would miss it: start the server itself, or run a Compose file"
-            ));
-        }
         Ok(())
+    }
+
+    /// Checks that faults can reach the servers that `start` creates on this many nodes.
+    pub fn check_start(&self, nodes: u16) -> Result<(), String> {
+        let starts: Vec<_> = (1..=nodes).filter_map(|node| self.commands(node).start).collect();
+        let mut lines = starts.iter().flat_map(|it| it.lines()).flat_map(|it| it.split('#').next());
+        let daemon = lines.find_map(|line| BY_DAEMONS.iter().find(|it| line.contains(**it)));
+        daemon.map_or(Ok(()), |words| {
+            Err(format!(
+                "`start` uses `{words}…`, so a daemon would start the server, and kills and pauses \
+                 would miss it: start the server itself, or run a Compose file"
+            ))
+        })
     }
 
     /// Returns all commands that run on a node, one per line.

@@ -41,11 +41,17 @@ fn only_the_nodes_of_a_run_need_commands() {
     for (text, part) in [
         ("[node.n1]\nclient = 'c'", "`client` is missing for n2"),
         ("client = 'c'\n[node.n1]\nstart = 's'", "for all nodes or for none"),
-        ("client = 'c'\nstart = 'exec docker run --rm redis'", "would miss it"),
     ] {
         assert!(parse(text).unwrap().check_nodes(2).unwrap_err().contains(part));
         assert!(parse(&format!("nodes = 2\n{text}")).unwrap_err().contains(part));
     }
+}
+
+#[test]
+fn no_daemon_may_start_the_server() {
+    let check = |start| parse(&format!("client = 'c'\nstart = '{start}'")).unwrap().check_start(1);
+    assert!(check("exec docker run --rm redis").unwrap_err().contains("would miss it"));
+    assert_eq!(check("./docker-compose/store # not docker run x"), Ok(()));
 }
 
 #[test]
