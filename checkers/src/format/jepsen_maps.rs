@@ -359,10 +359,12 @@ fn can_complete(input: &Value, output: &Value) -> bool {
     match (micro_ops(input), micro_ops(output)) {
         (Some(invoked), Some(completed)) => {
             let same = |(a, b): (&[Value], &[Value])| {
-                a[..2] == b[..2] && (a.get(2) == b.get(2) || a.get(2).is_none_or(Value::is_null))
+                let is_open = a[0].as_str() == Some("r") || a.get(2).is_none_or(Value::is_null);
+                a[..2] == b[..2] && (is_open || a.get(2) == b.get(2))
             };
             invoked.len() == completed.len() && invoked.zip(completed).all(same)
         }
+        (None, Some(_)) if input.as_list() == Some(&[]) => true,
         _ => input.is_null() || output.is_null() || input == output,
     }
 }

@@ -20,14 +20,11 @@ use std::collections::BTreeMap;
 /// A micro-operation: its type, its key and its value.
 type MicroOp<'a> = (&'a str, &'a Value, &'a Value);
 
-/// The number of each key and the value that was written to it. A key is that of the operation with
-/// that of the micro-operation.
-type Keys<'a> = BTreeMap<(Option<&'a Value>, &'a Value), (u32, Option<&'a Value>)>;
-
 /// Checks whether readers of the same keys see their writes in the same order.
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("long-fork").only(history, &["read", "write", "txn"]);
-    let mut keys = Keys::new();
+    // The number of each key, and the value that was written to it.
+    let mut keys: BTreeMap<&Value, (u32, Option<&Value>)> = BTreeMap::new();
     let mut reads: Vec<(OpView<'_>, Vec<MicroOp<'_>>)> = Vec::new();
     for op in history.ops() {
         let result = op.output().filter(|output| !output.is_null());
@@ -38,7 +35,7 @@ pub fn check(history: &History) -> CheckerReport {
         };
         for (kind, key, value) in &done {
             let next = keys.len() as u32;
-            let (_, written) = keys.entry((op.key(), key)).or_insert((next, None));
+            let (_, written) = keys.entry(key).or_insert((next, None));
             if *kind == "w" && op.outcome != EventType::Fail && written.replace(value).is_some() {
                 let why = format!("key {key} is written twice, so its reads are ambiguous");
                 return CheckerReport::unknown(why);
@@ -52,7 +49,7 @@ pub fn check(history: &History) -> CheckerReport {
     for (number, (op, done)) in reads.iter().enumerate() {
         let read = (keys.len() + number) as u32;
         for (_, key, value) in done {
-            let (key_number, written) = keys[&(op.key(), *key)];
+            let (key_number, written) = keys[key];
             if *value == history.initial() {
                 edges.push((read, key_number));
             } else if written == Some(value) {
@@ -82,14 +79,14 @@ pub fn check(history: &History) -> CheckerReport {
 
 /// Adds a cycle of writes and reads, which alternate.
 fn add(
-    keys: &Keys<'_>,
+    keys: &BTreeMap<&Value, (u32, Option<&Value>)>,
     reads: &[(OpView<'_>, Vec<MicroOp<'_>>)],
     cycle: &[u32],
     findings: &mut Findings,
 ) {
     let read = |node: u32| reads.get((node as usize).checked_sub(keys.len())?).map(|(op, _)| *op);
     findings.add("long-fork", cycle.iter().filter_map(|node| read(*node)), || {
-        let name = |node: u32| Some(keys.iter().find(|(_, (number, _))| *number == node)?.0.1);
+        let name = |node: u32| Some(*keys.iter().find(|(_, (number, _))| *number == node)?.0);
         let steps = cycle.iter().enumerate().filter_map(|(at, node)| {
             let reader = describe(&read(*node)?);
             let seen = name(cycle[(at + cycle.len() - 1) % cycle.len()])?;

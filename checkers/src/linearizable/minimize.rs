@@ -7,8 +7,8 @@
 //!    values that a compare-and-set links to it), one item of a container, one element of a
 //!    set, or an acquire of a lock and its release.
 //! 3. Operations that only observe are removed.
-//! 4. The remaining operations are removed one by one. Counters and semaphores keep them, unless
-//!    they show a lost update: without its additions, any sum seems wrong.
+//! 4. The remaining operations are removed one by one. Containers keep them. So do counters and
+//!    semaphores, unless they show a lost update: without its additions, any sum seems wrong.
 //!
 //! Removing a write can also make a history invalid, because reads of its value remain. So a part
 //! counts only if it fails in the same way: with the same type of anomaly, and only because of the
@@ -78,8 +78,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     let is_unwritten = matches!(smaller.anomaly.as_deref(), Some("thin-air-read" | "aborted-read"));
     let needed = named.last().filter(|_| is_unwritten && kind == ModelKind::Register);
     // In a prefix, the take of another item may still be open, so that this item seems at fault.
-    let needs_items = matches!(smaller.anomaly.as_deref(), Some("false-empty" | "duplicated"));
-    if needs_items {
+    if matches!(smaller.anomaly.as_deref(), Some("false-empty" | "duplicated")) {
         smaller.keep_evidence(&named);
     }
     smaller.shortest_prefix(needed.copied());
@@ -101,8 +100,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     if kind.is_container() && filling(history, kind).1.is_empty() {
         smaller.shrink(periods);
     }
-    let is_divisible = !needs_items && !needs_changes(&smaller.best, kind);
-    if is_divisible || smaller.anomaly.as_deref() == Some("lost-update") {
+    if !needs_changes(&smaller.best, kind) || smaller.anomaly.as_deref() == Some("lost-update") {
         smaller.shrink(singles);
         smaller.shrink(empty_writes);
     }
@@ -123,19 +121,9 @@ fn needs_changes(history: &History, kind: ModelKind) -> bool {
         ModelKind::Mutex | ModelKind::OwnedLock => {
             history.ops().last().is_some_and(|op| op.verb() == "release")
         }
-        // Two greater items may only together cover a slow take.
-        ModelKind::PriorityQueue => true,
         // Without its take, an item would seem to be there; without an add, to be duplicated.
-        _ => kind.is_container() && (repeats_items(history, kind) || may_take_rest(history)),
+        _ => kind.is_container(),
     }
-}
-
-/// Returns whether a take of unknown outcome may have removed an item that no other take returned.
-fn may_take_rest(history: &History) -> bool {
-    let changes = || history.ops().filter(|op| !observes(op));
-    let taken: BTreeSet<_> = changes().filter(takes).filter_map(|op| op.output()).collect();
-    changes().any(|op| takes(&op) && op.outcome != EventType::Ok)
-        && changes().any(|op| !takes(&op) && !taken.contains(op.input()))
 }
 
 /// Returns a few operations of a key that fail on their own (not necessarily the fewest), by
@@ -394,12 +382,6 @@ fn has_unnamed_causes(history: &History) -> bool {
         EventType::Fail => op.verb() == "cas",
         _ => !observes(&op) && !written.insert(op.written()),
     })
-}
-
-/// Returns whether an item is added twice, so that it is open which add a take belongs to.
-fn repeats_items(history: &History, kind: ModelKind) -> bool {
-    let mut items = BTreeSet::from_iter(filling(history, kind).1);
-    history.ops().any(|op| !observes(&op) && !takes(&op) && !items.insert(op.input()))
 }
 
 /// Groups the operations of a container between the moments at which it is certainly empty.

@@ -257,13 +257,14 @@ fn a_database_that_needs_a_person_to_recover_is_not_invalid() {
         echo '{"type":"'$type'","value":null}'; done"#;
     let lines = "start = 'cd {data}; [ ! -e up ] || exec touch stuck; touch up; exec sleep 999'
         recovery = 0.3
-        manual_recovery = 'call the operator'
+        manual_recovery = 'call the operator at redis://:hunter2@db'
         workload_options = { write = 0, cas = 0 }";
     let (folder, code, stderr) =
         run_with(client, lines, "-t 300ms --nemesis kill --nemesis-interval 100ms --seed 1");
     assert_eq!(code, Some(2), "{stderr}");
     let verdict = fs::read_to_string(folder.path().join("results/latest/verdict.json")).unwrap();
     assert!(verdict.contains("to recover: call the operator"), "{verdict}");
+    assert!(!(verdict + &stderr).contains("hunter2"));
 }
 
 /// The client removes the folder in which Quorate must open the log of the node for its restart.

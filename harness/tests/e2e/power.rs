@@ -43,6 +43,34 @@ fn a_power_cut_loses_writes_that_redis_has_not_synced() {
     assert!(!node.join("data.ext4").exists());
 }
 
+/// Closing a descriptor would flush the mapped page, so Redis is forked before the file is opened.
+#[test]
+fn a_mapped_file_counts_as_synced_once_the_clients_are_ready() {
+    let Some(bench) = bench_with(&["redis-server", "mkfs.ext4", "python3"]) else { return };
+    let target = r#"
+client = "redis://{ip}:6379"
+start = """cd {data}; exec python3 -c '
+import mmap, os
+wait, go = os.pipe()
+if os.fork() == 0:
+    os.read(wait, 1)
+    os.system("redis-server --bind {ip} --protected-mode no --appendonly yes --appendfsync always")
+    os._exit(1)
+is_new = not os.path.exists("header")
+file = os.open("header", os.O_RDWR | os.O_CREAT)
+os.ftruncate(file, 4096)
+header = mmap.mmap(file, 4096)
+if is_new: header[0] = 7
+assert header[0] == 7
+os.write(go, b"x")
+os.wait()'"""
+"#;
+    std::fs::write(bench.folder.path().join("f.toml"), target).unwrap();
+    as_each_user(&bench, "f.toml -n 1", |kept| {
+        kept.expect(0);
+    });
+}
+
 #[test]
 fn etcd_is_linearizable_despite_power_cuts() {
     let Some(bench) = bench_with(&["etcd", "mkfs.ext4"]) else { return };

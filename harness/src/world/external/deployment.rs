@@ -301,7 +301,7 @@ impl Deployment {
     /// rejoined yet, and may need a person for that.
     pub fn set_healed(&self) -> Option<WorldEvent> {
         self.0.is_healed.store(true, Ordering::Relaxed);
-        let value = self.0.file.manual_recovery.as_deref()?.into();
+        let value = crate::secret::hide(self.0.file.manual_recovery.as_ref()?).as_str().into();
         let is_complete = self.is_ready() && locked(&self.0.down).is_empty();
         (!is_complete).then_some(WorldEvent::Noted { f: MANUAL_RECOVERY, value })
     }

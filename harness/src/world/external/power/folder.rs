@@ -54,6 +54,7 @@ pub(super) fn expect_device() -> Result<()> {
 /// A folder that can lose power. Dropping it unmounts the file system.
 #[derive(Debug)]
 pub(in crate::world) struct Folder {
+    path: PathBuf,
     files: Server,
     _session: BackgroundSession,
 }
@@ -69,11 +70,18 @@ impl Folder {
         config.mount_options =
             vec![MountOption::FSName("quorate".into()), MountOption::DefaultPermissions];
         let session = Session::new(files.clone(), path, &config)?.spawn()?;
-        Ok(Folder { files, _session: session })
+        Ok(Folder { path: path.to_owned(), files, _session: session })
     }
 
     /// Syncs everything that was written until now.
     pub(super) fn sync(&self) {
+        let files = self.files.lock();
+        let open: Vec<_> = files.open.keys().flat_map(|ino| files.relative_path(*ino)).collect();
+        drop(files);
+        // What was written to a mapped file may still be in the kernel. Some may be gone by now.
+        for path in open {
+            let _ = File::open(self.path.join(path)).and_then(|file| file.sync_all());
+        }
         self.files.lock().past.clear();
     }
 
@@ -151,7 +159,7 @@ impl Files {
         })
     }
 
-    fn path(&self, ino: INodeNo) -> io::Result<PathBuf> {
+    fn relative_path(&self, ino: INodeNo) -> io::Result<PathBuf> {
         let (mut names, mut at) = (Vec::new(), ino);
         while at != INodeNo::ROOT {
             let (parent, name) =
@@ -159,9 +167,13 @@ impl Files {
             names.push(name);
             at = *parent;
         }
+        Ok(names.iter().rev().collect())
+    }
+
+    fn path(&self, ino: INodeNo) -> io::Result<PathBuf> {
         // Without the dot, the path of the root would be a symbolic link.
         let mut path = PathBuf::from(format!("/proc/self/fd/{}/.", self.root.as_raw_fd()));
-        path.extend(names.iter().rev());
+        path.extend(&self.relative_path(ino)?);
         Ok(path)
     }
 
