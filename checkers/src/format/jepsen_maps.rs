@@ -317,15 +317,14 @@ const CLIENTS: [&str; 6] = ["client", "thread", "worker", "session", "proc", "pi
 fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> ParseResult<()> {
     let mut fresh = unused_processes(drafts);
     let mut open: Vec<(u64, Name, Value)> = Vec::new();
-    // Go's `omitempty` drops the number 0. New processes would hide the order of that client.
-    let has = |number| drafts.iter().any(|draft| draft.process == Some(Process::Client(number)));
-    let lacks_zero = has(1) && !has(0);
-    // So they would if another field names it.
+    // If other events have one, or another field names the client, new processes would hide the
+    // order of a client. For example, Go's `omitempty` drops the number 0.
+    let is_partial = drafts.iter().any(|it| matches!(it.process, Some(Process::Client(_))));
     let names_client = |(name, _): &(Name, Value)| {
         CLIENTS.iter().any(|it| name.as_str().to_lowercase().starts_with(it))
     };
     let mut bare = drafts.iter().filter(|it| it.process.is_none());
-    if let Some(draft) = bare.find(|it| lacks_zero || it.extra.iter().any(names_client)) {
+    if let Some(draft) = bare.find(|it| is_partial || it.extra.iter().any(names_client)) {
         return Err((draft.at, ReadErrorKind::Missing { field: "process", expected: PROCESS }));
     }
     for draft in drafts.iter_mut().filter(|draft| draft.process.is_none()) {
@@ -336,12 +335,12 @@ fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> ParseResult<()> {
             EventType::Invoke => None,
             _ => open.iter().position(fits),
         };
-        // A result need not repeat its argument, except in a transaction.
-        let may_answer = draft.kind != EventType::Invoke && micro_ops(&draft.value).is_none();
+        // A completion need not repeat its invocation.
+        let may_answer = |(_, f, _): &(u64, Name, Value)| *f == draft.f;
         let number = match found {
             Some(found) if open[found + 1..].iter().any(fits) => None,
             Some(found) => Some(open.swap_remove(found).0),
-            None if may_answer && open.iter().any(|(_, f, _)| *f == draft.f) => None,
+            None if draft.kind != EventType::Invoke && open.iter().any(may_answer) => None,
             None => fresh.next(),
         };
         let missing = ReadErrorKind::Missing { field: "process", expected: PROCESS };

@@ -19,7 +19,7 @@
 use super::describe::success;
 use super::initial::filling;
 use super::kind::ModelKind;
-use super::objects::outcome;
+use super::objects::{lock_input, outcome};
 use super::options::Options;
 use super::register::refusal;
 use super::report::check;
@@ -406,7 +406,7 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
         .map(|op| match kind {
             ModelKind::Register => of_register(&mut groups, &op),
             ModelKind::Set => Some(groups.member(op.input())),
-            ModelKind::Mutex | ModelKind::OwnedLock if op.outcome == EventType::Fail => {
+            ModelKind::Mutex | ModelKind::OwnedLock if matches!(lock_input(&op), Ok(None)) => {
                 Some(groups.fresh())
             }
             ModelKind::Mutex | ModelKind::OwnedLock if op.verb() == "acquire" => {

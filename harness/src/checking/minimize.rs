@@ -104,6 +104,7 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
     let guessed = own_checker(&when_written(history));
     let guessed = guessed.filter(|it| request.source.is_some() || claims.guarantees.contains(it));
     let written = if declares { when_written } else { History::clone };
+    let book = last_book(history);
     let fails = |part: &History| {
         let smaller = run_checkers(part, request, stop);
         let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
@@ -113,6 +114,7 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
         let mut left: Vec<&Identity> = known.iter().collect();
         smaller.valid == Valid::False
             && keeps_writers(part, history, claims)
+            && last_book(part) == book
             && (guessed.is_none() || own_checker(&when_written(part)) == guessed)
             && (initial.is_empty() || smaller.anomalies.iter().any(is_certain))
             && smaller.anomaly_types.iter().all(is_known)
@@ -130,6 +132,11 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
         evidence.extend(sources(history, &evidence));
     }
     reduce::reduce(history, &evidence, stop, fails)
+}
+
+/// Returns the last book of orders. Without it, an earlier one would count as final.
+fn last_book(history: &History) -> Option<&Value> {
+    history.ops().filter(|op| op.verb() == "book").filter_map(|op| op.output()).last()
 }
 
 /// Returns a part as it is in its file, where it is no excerpt.

@@ -54,12 +54,13 @@ pub(super) fn format_named(name: &str) -> Result<Format, UnknownName> {
 
 /// Parses `--initial`. Plain words are strings, because shells remove the quotes around them.
 fn initial_value(text: &str) -> Result<Value> {
+    const LOOKALIKES: [&str; 6] = ["nil", "none", "null", "undefined", "true", "false"];
     match Value::from_json(text) {
         Some(value) => Ok(value),
         None if text.parse::<f64>().is_ok() && text.contains(char::is_numeric) => {
             Err(usage_error(format!("--initial {text} is not a JSON number, or is too large")))
         }
-        None if matches!(text, "nil" | "None" | "NULL" | "True" | "False")
+        None if LOOKALIKES.iter().any(|it| it.eq_ignore_ascii_case(text))
             || text.contains(['[', '{', ','])
             || text.starts_with('(') =>
         {

@@ -31,7 +31,7 @@ const NEAR: u64 = 1_000_000_000;
 /// The comparison of the runs of a test.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Comparison {
-    /// The type of the anomaly. Absent if no run is invalid.
+    /// The types of the anomalies, as in `G1b or G1c`. Absent if no run is invalid.
     pub violation: Option<String>,
     /// The number of runs with a violation that the same checker reports.
     pub invalid: u32,
@@ -76,6 +76,7 @@ pub fn compare(folder: &Path, plan: &Plan, report: &mut dyn FnMut(&Path)) -> Res
     // The runs that have each factor, as positions: the invalid runs come first.
     let mut found: BTreeMap<String, Vec<u32>> = BTreeMap::new();
     let mut moments: Vec<Moments> = Vec::new();
+    let mut kinds = BTreeSet::from_iter(first.map(|anomaly| &anomaly.kind));
     for (folder, verdict) in with_verdict(Valid::False).chain(with_verdict(Valid::True)) {
         report(folder);
         let Ok(run) = RecordedRun::read(folder, plan) else { continue };
@@ -88,6 +89,7 @@ pub fn compare(folder: &Path, plan: &Plan, report: &mut dyn FnMut(&Path)) -> Res
             let Some(anomaly) = verdict.anomalies.iter().find(is_same) else { continue };
             let (own, factors) = run.around(anomaly);
             comparison.invalid += 1;
+            kinds.insert(&anomaly.kind);
             moments.push(own);
             Some(factors)
         };
@@ -96,7 +98,7 @@ pub fn compare(folder: &Path, plan: &Plan, report: &mut dyn FnMut(&Path)) -> Res
             found.entry(factor).or_default().push(place);
         }
     }
-    comparison.violation = first.map(|anomaly| anomaly.kind.clone());
+    comparison.violation = first.map(|_| text::join(kinds, " or "));
     comparison.differences = differences(found, comparison.invalid, comparison.valid);
     Ok(comparison)
 }

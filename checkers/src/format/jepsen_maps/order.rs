@@ -83,11 +83,11 @@ fn begins_again(drafts: &[Draft]) -> Option<&Draft> {
     let has_invocations = recorded_by_clients(drafts).any(|it| it.kind == EventType::Invoke);
     let first = if has_invocations { EventType::Invoke } else { EventType::Ok };
     let mut spans = BTreeMap::new();
-    recorded_by_clients(drafts).filter(|it| it.kind == first).find(|draft| {
+    recorded_by_clients(drafts).filter(|it| !is_timeout(it)).find(|draft| {
         let Some(Nanos(time)) = draft.time else { return false };
         let (begin, end) = spans.entry(draft.process).or_insert((time, time));
         *end = time.max(*end);
-        draft.index.is_none() && time < *end && time <= begin.midpoint(*end)
+        draft.kind == first && draft.index.is_none() && time < *end && time <= begin.midpoint(*end)
     })
 }
 

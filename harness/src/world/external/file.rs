@@ -196,7 +196,8 @@ impl TargetFile {
     /// Checks that faults can reach the servers that `start` creates on this many nodes.
     pub fn check_start(&self, nodes: u16) -> Result<(), String> {
         let starts: Vec<_> = (1..=nodes).filter_map(|node| self.commands(node).start).collect();
-        let mut lines = starts.iter().flat_map(|it| it.lines()).flat_map(|it| it.split('#').next());
+        let mut lines =
+            starts.iter().flat_map(|it| it.lines()).filter_map(|it| it.split('#').next());
         let daemon = lines.find_map(|line| BY_DAEMONS.iter().find(|it| line.contains(**it)));
         daemon.map_or(Ok(()), |words| {
             Err(format!(

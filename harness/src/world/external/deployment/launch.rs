@@ -131,7 +131,7 @@ impl Deployment {
     /// Adds the installation instructions to an error that says that something is missing.
     pub fn with_hint(&self, how: String) -> String {
         let is_missing = shell::reports_missing(&how) || MISSING.iter().any(|it| how.contains(it));
-        match &self.0.file.install {
+        match self.0.file.install.as_deref().map(crate::secret::hide) {
             Some(install) if is_missing => format!("{how}\nto install it: {install}"),
             _ => how,
         }
