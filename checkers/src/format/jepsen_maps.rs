@@ -177,6 +177,7 @@ pub(super) fn assemble(
 ) -> ParseResult<ParsedHistory> {
     unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
+    order::shift_times(&mut drafts, &mut notes);
     order::expect_one_test(&drafts)?;
     tuples::split(&mut drafts, options.has_gaps, &mut notes);
     let mut declared = order::put_in_order(&mut drafts, &mut notes);
@@ -317,6 +318,8 @@ const CLIENTS: [&str; 6] = ["client", "thread", "worker", "session", "proc", "pi
 fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> ParseResult<()> {
     let mut fresh = unused_processes(drafts);
     let mut open: Vec<(u64, Name, Value)> = Vec::new();
+    let has_invocations =
+        drafts.iter().any(|it| it.process.is_none() && it.kind == EventType::Invoke);
     // If other events have one, or another field names the client, new processes would hide the
     // order of a client. For example, Go's `omitempty` drops the number 0.
     let is_partial = drafts.iter().any(|it| matches!(it.process, Some(Process::Client(_))));
@@ -335,12 +338,11 @@ fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> ParseResult<()> {
             EventType::Invoke => None,
             _ => open.iter().position(fits),
         };
-        // A completion need not repeat its invocation.
-        let may_answer = |(_, f, _): &(u64, Name, Value)| *f == draft.f;
         let number = match found {
             Some(found) if open[found + 1..].iter().any(fits) => None,
             Some(found) => Some(open.swap_remove(found).0),
-            None if draft.kind != EventType::Invoke && open.iter().any(may_answer) => None,
+            // It may belong to any invocation, and show that others were paired wrongly.
+            None if draft.kind != EventType::Invoke && has_invocations => None,
             None => fresh.next(),
         };
         let missing = ReadErrorKind::Missing { field: "process", expected: PROCESS };

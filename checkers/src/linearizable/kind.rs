@@ -61,7 +61,7 @@ impl ModelKind {
     }
 
     /// Returns whether it holds items that are added and taken.
-    pub(crate) fn is_container(self) -> bool {
+    pub fn is_container(self) -> bool {
         use ModelKind::{PriorityQueue, Queue, Stack, UnorderedQueue};
         matches!(self, Queue | Stack | PriorityQueue | UnorderedQueue)
     }

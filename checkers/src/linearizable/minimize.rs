@@ -7,8 +7,8 @@
 //!    values that a compare-and-set links to it), one item of a container, one element of a
 //!    set, or an acquire of a lock and its release.
 //! 3. Operations that only observe are removed.
-//! 4. The remaining operations are removed one by one. Containers keep them. So do counters and
-//!    semaphores, unless they show a lost update: without its additions, any sum seems wrong.
+//! 4. The remaining operations are removed one by one. Containers and locks keep them. So do
+//!    counters, unless they show a lost update: without its additions, any sum seems wrong.
 //!
 //! Removing a write can also make a history invalid, because reads of its value remain. So a part
 //! counts only if it fails in the same way: with the same type of anomaly, and only because of the
@@ -100,7 +100,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     if kind.is_container() && filling(history, kind).1.is_empty() {
         smaller.shrink(periods);
     }
-    if !needs_changes(&smaller.best, kind) || smaller.anomaly.as_deref() == Some("lost-update") {
+    if !needs_changes(kind) || smaller.anomaly.as_deref() == Some("lost-update") {
         smaller.shrink(singles);
         smaller.shrink(empty_writes);
     }
@@ -113,17 +113,11 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     Some(smaller.best)
 }
 
-/// Returns whether removing a single change may make a history fail for another reason.
-fn needs_changes(history: &History, kind: ModelKind) -> bool {
-    match kind {
-        ModelKind::Counter | ModelKind::Semaphore => true,
-        // Without its acquire, any release would seem wrong.
-        ModelKind::Mutex | ModelKind::OwnedLock => {
-            history.ops().last().is_some_and(|op| op.verb() == "release")
-        }
-        // Without its take, an item would seem to be there; without an add, to be duplicated.
-        _ => kind.is_container(),
-    }
+/// Returns whether removing a single change may make a history fail for another reason. Without its
+/// release, a lock would seem to be held, and without its take, an item would seem to be there.
+fn needs_changes(kind: ModelKind) -> bool {
+    use ModelKind::{Counter, Mutex, OwnedLock, Semaphore};
+    matches!(kind, Counter | Semaphore | Mutex | OwnedLock) || kind.is_container()
 }
 
 /// Returns a few operations of a key that fail on their own (not necessarily the fewest), by
@@ -400,7 +394,7 @@ fn periods(history: &History, _: ModelKind) -> Vec<Option<u32>> {
 
 /// Groups operations by value.
 fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
-    let (mut groups, mut holds) = (ValueGroups::default(), BTreeMap::new());
+    let (mut groups, mut holds, mut latest) = (ValueGroups::default(), Vec::new(), BTreeMap::new());
     let of_op: Vec<Option<u32>> = history
         .ops()
         .map(|op| match kind {
@@ -410,9 +404,13 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
                 Some(groups.fresh())
             }
             ModelKind::Mutex | ModelKind::OwnedLock if op.verb() == "acquire" => {
-                Some(*holds.entry(op.process()).insert_entry(groups.fresh()).get())
+                let group = *latest.entry(op.process()).insert_entry(groups.fresh()).get();
+                holds.push((op, group));
+                Some(group)
             }
-            ModelKind::Mutex | ModelKind::OwnedLock => holds.get(&op.process()).copied(),
+            ModelKind::Mutex | ModelKind::OwnedLock => {
+                end_hold(&mut holds, &op).or(latest.get(&op.process()).copied())
+            }
             _ if kind.is_container() => {
                 let item =
                     if takes(&op) || op.verb() == "peek" { op.output()? } else { op.input() };
@@ -435,6 +433,21 @@ fn observes(op: &OpView<'_>) -> bool {
         _ if takes(op) => op.outcome == EventType::Fail || op.output().is_some_and(Value::is_null),
         _ => op.outcome == EventType::Fail,
     }
+}
+
+/// Returns the group of the open hold that a release most likely ends: one with its name, of its
+/// process, or of anybody.
+fn end_hold(holds: &mut Vec<(OpView<'_>, u32)>, release: &OpView<'_>) -> Option<u32> {
+    let (at, &(_, group)) = holds.iter().enumerate().max_by_key(|(_, (acquire, _))| {
+        let is_named = !release.input().is_null() && acquire.input() == release.input();
+        let is_held = acquire.outcome == EventType::Ok && acquire.precedes(release);
+        (is_named, acquire.process() == release.process(), is_held)
+    })?;
+    // A release that timed out may be retried.
+    if release.outcome == EventType::Ok {
+        holds.remove(at);
+    }
+    Some(group)
 }
 
 /// Puts each operation that only observes into a group of its own.

@@ -43,7 +43,11 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     }
     let threads = request.threads.unwrap_or(0);
     let options = checker::options(&Case { history, claims, threads, stop: &stop });
-    let linearizable = claims.objects.first().and_then(|kind| {
+    // If a part declared that a container was empty, the take of an older item would be enough.
+    let has_older_items = !request.starts_empty
+        && claims.objects.iter().any(|kind| kind.is_container())
+        && history.with_earlier_writes().is_some();
+    let linearizable = claims.objects.first().filter(|_| !has_older_items).and_then(|kind| {
         let certain = (!request.starts_empty).then(|| certain_reading(history));
         linearizable::minimize(certain.as_ref().unwrap_or(history), *kind, &options)
             .filter(|part| is_beyond_doubt(when_written(part), whole) || stop())
@@ -52,7 +56,7 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let is_initial = |it: &&Anomaly| it.evidence.doubted && UNCAUSED.contains(&it.kind.as_str());
     let initial = verdict.anomalies.iter().filter(is_initial).map(|it| identity(history, it));
     let initial: Vec<_> = initial.filter(|_| !claims.guarantees.is_empty()).collect();
-    let declares = declares_initial(whole, &initial);
+    let declares = !has_older_items && declares_initial(whole, &initial);
     let mut smallest = linearizable.unwrap_or_else(|| by_checks(whole, &initial, declares));
     if declares {
         smallest.set_initial(smallest.initial().clone());
@@ -64,17 +68,21 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
 /// Checks whether the smallest part says what the database held at first. In a part, any read can
 /// be the first. With the initial value, it still proves what it proves in the whole history.
 fn declares_initial(whole: Whole<'_>, initial: &[Identity]) -> bool {
-    let Whole { history, request, verdict, stop } = whole;
+    let Whole { history, verdict, .. } = whole;
     let is_uncaused = |it: &Anomaly| UNCAUSED.contains(&it.kind.as_str());
-    // Some checkers of workloads report older values only once the initial one is declared.
-    let shows_no_more = || {
-        let kinds = run_checkers(&when_written(history), request, stop).anomaly_types;
-        kinds.iter().all(|kind| verdict.anomaly_types.contains(kind))
-    };
     // With it, the changes that a watch reports before the first put would need their puts.
     !verdict.checkers.contains_key(WATCH.name)
         && (initial.is_empty() || verdict.anomalies.first().is_some_and(is_uncaused))
-        && (request.starts_empty || request.claims.guarantees.is_empty() || shows_no_more())
+        && shows_no_more(history, whole)
+}
+
+/// Checks whether a part has only known types of anomaly once it declares its initial value. Some
+/// checkers of workloads report older values only then.
+fn shows_no_more(part: &History, Whole { request, verdict, stop, .. }: Whole<'_>) -> bool {
+    let kinds = || run_checkers(&when_written(part), request, stop).anomaly_types;
+    request.starts_empty
+        || request.claims.guarantees.is_empty()
+        || kinds().iter().all(|kind| verdict.anomaly_types.contains(kind))
 }
 
 /// Shrinks a history by checking its parts. The `initial` anomalies alone do not make a part fail.
@@ -124,6 +132,7 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
                 let at = left.iter().position(|other| **other == it);
                 at.map(|at| left.swap_remove(at)).is_some()
             })
+            && (!declares || shows_no_more(part, whole))
             && is_beyond_doubt(written(part), whole)
     };
     let first = verdict.anomalies.first();
@@ -179,6 +188,17 @@ fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
         let keys: BTreeSet<_> = part.ops().map(|op| op.key()).collect();
         let is_add = |op: &OpView<'_>| op.verb() == "add" && keys.contains(&op.key());
         return part.ops().filter(is_add).count() == history.ops().filter(is_add).count();
+    }
+    if claims.objects.contains(&linearizable::ModelKind::Set) {
+        // Without an earlier change of its element, any answer may seem wrong.
+        let elements: BTreeSet<_> = part.ops().map(|op| (op.key(), op.input())).collect();
+        let end = part.events().last().map(EventView::time);
+        let counts = |op: &OpView<'_>| {
+            op.verb() != "contains"
+                && Some(op.invoke.time()) <= end
+                && elements.contains(&(op.key(), op.input()))
+        };
+        return part.ops().filter(counts).count() == history.ops().filter(counts).count();
     }
     claims.registers.is_empty() && claims.isolation.is_empty() && claims.transactions.is_none()
         || writers(part, part) == writers(history, part)

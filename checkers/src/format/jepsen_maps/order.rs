@@ -93,7 +93,7 @@ fn begins_again(drafts: &[Draft]) -> Option<&Draft> {
 
 /// Adds the same amount to all times if some are negative, because the origin of a monotonic clock
 /// is arbitrary.
-fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
+pub(super) fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
     let time = |draft: &Draft| {
         let original = || draft.extra.iter().find(|(name, _)| &**name == ORIGINAL_TIME)?.1.as_int();
         draft.time.map(|time| i128::from(time.0)).or_else(|| original().map(i128::from))
@@ -134,7 +134,6 @@ fn restore_zeros(drafts: &mut [Draft]) {
 
 /// Merges the parts of a file. Returns the fields that describe the whole history.
 pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)> {
-    shift_times(drafts, notes);
     restore_zeros(drafts);
     // What the first event says about the whole history also holds if another becomes the first.
     let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
