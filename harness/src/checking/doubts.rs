@@ -31,8 +31,8 @@ const TIES: &str = "Several clients have events with the same time, and the verd
 const LATE_INIT: &str = "The times allow that an operation began before the `init` ended. Let all \
                          clients wait for it, or record times with a finer clock";
 const TIMES: &str = "The order of the lines contradicts their times, and the history may be right \
-                     in the order of the times. Give each line a time and sort them, or remove \
-                     the times if they are wrong";
+                     in the order of the times. Give each line a time and no index; if that is not \
+                     enough, sort them by a fine clock. Or remove the times if they are wrong";
 const ATTEMPTS: &str = "The history lacks its beginning, and may be right if earlier operations \
                         acquired a lock, or added or removed items. Check the whole history";
 const REFUSALS: &str = "The log does not say why a cas failed, and the history may be right if it \

@@ -189,17 +189,6 @@ fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
         let is_add = |op: &OpView<'_>| op.verb() == "add" && keys.contains(&op.key());
         return part.ops().filter(is_add).count() == history.ops().filter(is_add).count();
     }
-    if claims.objects.contains(&linearizable::ModelKind::Set) {
-        // Without an earlier change of its element, any answer may seem wrong.
-        let elements: BTreeSet<_> = part.ops().map(|op| (op.key(), op.input())).collect();
-        let end = part.events().last().map(EventView::time);
-        let counts = |op: &OpView<'_>| {
-            op.verb() != "contains"
-                && Some(op.invoke.time()) <= end
-                && elements.contains(&(op.key(), op.input()))
-        };
-        return part.ops().filter(counts).count() == history.ops().filter(counts).count();
-    }
     claims.registers.is_empty() && claims.isolation.is_empty() && claims.transactions.is_none()
         || writers(part, part) == writers(history, part)
 }

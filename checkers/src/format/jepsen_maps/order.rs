@@ -62,7 +62,8 @@ fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
 pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
     if let Some(draft) = begins_again(drafts) {
         let why = "the times of this process begin again. If a second test begins here, split the \
-                   file; if the lines are in the order of real time, give each an `index`";
+                   file. If the clock was set back, give each line an `index`. If parts of one \
+                   test are out of order, put them in order";
         return Err((draft.at, syntax(why)));
     }
     let (mut seen, goes_back) = (BTreeSet::new(), seams(drafts).next().is_some());
