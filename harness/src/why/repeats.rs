@@ -76,7 +76,7 @@ pub fn compare(folder: &Path, plan: &Plan, report: &mut dyn FnMut(&Path)) -> Res
     // The runs that have each factor, as positions: the invalid runs come first.
     let mut found: BTreeMap<String, Vec<u32>> = BTreeMap::new();
     let mut moments: Vec<Moments> = Vec::new();
-    let mut kinds = BTreeSet::from_iter(first.map(|anomaly| &anomaly.kind));
+    let mut kinds = BTreeSet::new();
     for (folder, verdict) in with_verdict(Valid::False).chain(with_verdict(Valid::True)) {
         report(folder);
         let Ok(run) = RecordedRun::read(folder, plan) else { continue };
@@ -98,7 +98,10 @@ pub fn compare(folder: &Path, plan: &Plan, report: &mut dyn FnMut(&Path)) -> Res
             found.entry(factor).or_default().push(place);
         }
     }
-    comparison.violation = first.map(|_| text::join(kinds, " or "));
+    comparison.violation = first.map(|one| {
+        kinds.remove(&one.kind);
+        text::join([&one.kind].into_iter().chain(kinds), " or ")
+    });
     comparison.differences = differences(found, comparison.invalid, comparison.valid);
     Ok(comparison)
 }

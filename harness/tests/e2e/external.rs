@@ -120,7 +120,7 @@ fn repeated_runs_stop_at_the_first_violation() {
         text(&[&args[..], &["--repeat", "2", "--all", "--target-opt", "reads=local"]].concat());
     assert!(all.stdout.contains("2 runs: "), "{}", all.stdout);
     let why = bench.quorate(&["why"]);
-    assert!(why.expect(2).stdout.contains("stale-read"), "{}", why.stdout);
+    assert!(why.expect(2).stdout.contains("with stale-read"), "{}", why.stdout);
 
     // The plan is repeated with the current target file. It is invalid until the store is fixed.
     let regress = || bench.quorate(&["regress", "findings", "--quiet"]);
