@@ -174,18 +174,19 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     }
     let how = "in a password, write `#` as %23, `?` as %3F and `/` as %2F; in a name, `@` as %40";
     let hint = if url.contains('@') { format!("; {how}") } else { String::new() };
+    let hidden = || mask(&hide(shown));
     let mut url =
-        Url::parse(&url).map_err(|error| format!("{} is not a URL: {error}{hint}", hide(shown)))?;
+        Url::parse(&url).map_err(|error| format!("{} is not a URL: {error}{hint}", hidden()))?;
     // Errors of clients quote the URL with the escapes that the parser has added.
     let escaped = url.as_str();
     locked(&PASSWORDS).extend(passwords(escaped).into_iter().map(|at| escaped[at].to_owned()));
     if url.host_str().is_none_or(str::is_empty) {
-        return Err(format!("{} has no host", hide(shown)));
+        return Err(format!("{} has no host", hidden()));
     }
     let is_in_path = url.path().contains('@') && DATABASES.iter().any(|it| shown.starts_with(it));
     let is_in_fragment = url.fragment().is_some_and(|it| it.contains('@'));
     if is_in_path || is_in_fragment || url.query_pairs().any(|(name, _)| name.contains('@')) {
-        return Err(format!("{}: {how}", hide(shown)));
+        return Err(format!("{}: {how}", hidden()));
     }
     if let Some(password) = variable.filter(|_| may_lack_password && url.password().is_none()) {
         // Cannot fail, because the URL has a host.

@@ -180,6 +180,8 @@ pub(super) fn assemble(
     order::shift_times(&mut drafts, &mut notes);
     order::expect_one_test(&drafts)?;
     tuples::split(&mut drafts, options.has_gaps, &mut notes);
+    let is_bare =
+        drafts.is_sorted_by(|a, b| a.index.is_none() && a.time.is_some() && a.time <= b.time);
     let mut declared = order::put_in_order(&mut drafts, &mut notes);
     detach_unfinished(&mut drafts, options.has_gaps, &mut notes);
     if options.synthesise {
@@ -191,12 +193,7 @@ pub(super) fn assemble(
     }
     let mut builder = Builder::default();
     let mut last = Nanos::default();
-    // An item such as `[:insert 1]` must remain equal to its copy in a list of items.
-    let is_step = |it: &Value| matches!(micro_op_name(it), Some(Value::Keyword(_)));
-    let has_steps = |it: &Value| it.as_list().and_then(<[_]>::first).is_some_and(is_step);
-    let has_item =
-        |it: &Value| is_step(it) || it.as_items().unwrap_or_default().iter().any(has_steps);
-    let has_items = drafts.iter().any(|it| has_item(&it.value));
+    let has_items = drafts.iter().any(|it| has_step_as_item(&it.value));
     let may_need_sorting = order::may_need_sorting(&drafts);
     // Added invocations may give a late beginning its old index again.
     let late = drafts.iter().find_map(|draft| draft.index).filter(|index| *index > 1);
@@ -236,7 +233,16 @@ pub(super) fn assemble(
         };
         builder.push(event).map_err(|error| (draft.at, ReadErrorKind::History(error)))?;
     }
-    Ok(ParsedHistory { history: builder.finish(), notes: notes.sentences() })
+    let (history, mut notes) = (builder.finish(), notes.sentences());
+    notes.extend(is_bare.then(|| history.note_on_ties()).flatten());
+    Ok(ParsedHistory { history, notes })
+}
+
+/// Finds an item such as `[:insert 1]`, which must remain equal to its copy in a list of items.
+fn has_step_as_item(value: &Value) -> bool {
+    let is_step = |it: &Value| matches!(micro_op_name(it), Some(Value::Keyword(_)));
+    let has_steps = |it: &Value| it.as_list().and_then(<[_]>::first).is_some_and(is_step);
+    is_step(value) || value.as_items().unwrap_or_default().iter().any(has_steps)
 }
 
 /// Gives all events of the nemesis the type `info`. Only an error then shows a failure.

@@ -175,6 +175,24 @@ impl History {
         self.with_events(self.events().iter().map(Event::from).map(timed))
     }
 
+    /// Warns if a client begins an operation at the time at which another has ended one. Without
+    /// indices, nothing shows whether a coarse clock has sorted these lines.
+    pub(crate) fn note_on_ties(&self) -> Option<String> {
+        let mut end = None;
+        self.events().iter().filter(|it| it.kind() != EventType::Info).find(|event| {
+            let (time, process) = (event.time(), event.process());
+            let ended = end.filter(|(at, _)| *at == time && time > Nanos(0));
+            end = ended.or((event.kind() != EventType::Invoke).then_some((time, process)));
+            event.kind() == EventType::Invoke && ended.is_some_and(|(_, other)| other != process)
+        })?;
+        self.declared(TIES).is_none().then(|| {
+            format!(
+                "events of several clients have the same time, so the order of their lines \
+                 decides; if you sorted or concatenated them, add \"{TIES}\": true to the first line"
+            )
+        })
+    }
+
     /// Returns a history in which operations that touch in time overlap, each with its own process,
     /// or `None` unless some events with equal times are in an arbitrary order.
     pub fn with_ties_overlapping(&self) -> Option<History> {

@@ -69,7 +69,7 @@ pub(crate) fn read_with(
     allow_torn_tail: bool,
 ) -> Result<ParsedHistory, ReadError> {
     let (mut builder, mut notes, sizes) = (Builder::default(), Vec::new(), Sizes::default());
-    let mut next_line = 1_u64;
+    let (mut next_line, mut lacks_indices) = (1_u64, false);
     let parse = |piece: Result<Vec<u8>, ReadErrorKind>| piece.map(|it| parse_piece(&it, &sizes));
     in_order::map(pieces(input), parse, |piece| -> Result<(), ReadError> {
         let piece = piece.map_err(|fault| fault.at(origin, next_line))?;
@@ -77,7 +77,7 @@ pub(crate) fn read_with(
         next_line += piece.length;
         for (mut entry, back) in piece.entries.into_iter().rev() {
             if entry.index == ABSENT {
-                entry.index = builder.next_index();
+                (entry.index, lacks_indices) = (builder.next_index(), true);
             }
             let added = builder.push_entry(renumber(entry)).map_err(ReadErrorKind::History);
             added.map_err(|fault| fault.at(origin, next_line - u64::from(back)))?;
@@ -92,7 +92,9 @@ pub(crate) fn read_with(
         }
         Ok(())
     })?;
-    Ok(ParsedHistory { history: builder.finish(), notes })
+    let history = builder.finish();
+    notes.extend(lacks_indices.then(|| history.note_on_ties()).flatten());
+    Ok(ParsedHistory { history, notes })
 }
 
 /// Reads the input in pieces of whole lines. Only the last line may lack its newline.

@@ -5,13 +5,14 @@ use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
 use quorate_checkers::ambiguity::accesses;
 use quorate_checkers::checker::{
-    self, BANK, COUNTER, Case, Claims, MONOTONIC, ORDERS, TIMESTAMPS, WATCH,
+    self, BANK, COUNTER, Case, Claims, FEED, LOG, MONOTONIC, ORDERS, TIMESTAMPS, WATCH,
 };
 use quorate_checkers::history::{ASKS, EventType, EventView, History, OpIndex, OpView};
+use quorate_checkers::linearizable::{self, ModelKind};
+use quorate_checkers::reduce;
 use quorate_checkers::transactions::request;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
-use quorate_checkers::{linearizable, reduce};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -134,6 +135,7 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
             })
             && (!declares || shows_no_more(part, whole))
             && is_beyond_doubt(written(part), whole)
+            && fails_with_changes(part, written, whole)
     };
     let first = verdict.anomalies.first();
     let mut evidence = first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default();
@@ -158,19 +160,17 @@ fn when_written(part: &History) -> History {
 /// Checks whether a part that fails does so in every reading, such as with its ties overlapping,
 /// and with a type of anomaly that is certain in the `whole` history. Objects name a violation
 /// after their operations, so its type may change.
-fn is_beyond_doubt(mut part: History, whole: Whole<'_>) -> bool {
+fn is_beyond_doubt(part: History, whole: Whole<'_>) -> bool {
     if whole.request.starts_empty {
         return true;
     }
-    part.set_from_start();
-    let request = Request { source: None, ..whole.request.clone() };
-    let (_, smaller) = check_until(&part, &request, whole.stop);
+    let (_, smaller) = check_part(part, whole);
     let certain = |verdict: &Verdict| -> BTreeSet<String> {
         let certain = verdict.anomalies.iter().filter(|it| !it.evidence.doubted);
         certain.map(|it| it.kind.clone()).collect()
     };
     let kinds = certain(whole.verdict);
-    let fits = |kind: &String| !request.claims.objects.is_empty() || kinds.contains(kind);
+    let fits = |kind: &String| !whole.request.claims.objects.is_empty() || kinds.contains(kind);
     smaller.valid == Valid::False && (kinds.is_empty() || certain(&smaller).iter().any(fits))
 }
 
@@ -178,12 +178,12 @@ fn is_beyond_doubt(mut part: History, whole: Whole<'_>) -> bool {
 /// of a repeated value may seem stale without one of its writes. Linearizable registers keep one
 /// write of each value that was read, which would otherwise count as a second initial value.
 fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
-    if claims.objects.contains(&linearizable::ModelKind::Register) {
+    if claims.objects.contains(&ModelKind::Register) {
         let reads = part.part(|op| op.verb() == "read", |_| false);
         let (kept, all) = (writers(part, &reads), writers(history, &reads));
         return kept.keys().eq(all.keys());
     }
-    if claims.objects.contains(&linearizable::ModelKind::Counter) {
+    if claims.objects.contains(&ModelKind::Counter) {
         // Without an add, any sum seems wrong.
         let keys: BTreeSet<_> = part.ops().map(|op| op.key()).collect();
         let is_add = |op: &OpView<'_>| op.verb() == "add" && keys.contains(&op.key());
@@ -191,6 +191,40 @@ fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
     }
     claims.registers.is_empty() && claims.isolation.is_empty() && claims.transactions.is_none()
         || writers(part, part) == writers(history, part)
+}
+
+/// Checks whether a part of a set or a container has a culprit that remains one beside all that may
+/// explain it: the other changes of its items, and the takes of unknown outcome.
+fn fails_with_changes(part: &History, written: fn(&History) -> History, whole: Whole<'_>) -> bool {
+    fn item<'a>(op: &OpView<'a>) -> Option<(Option<&'a Value>, &'a Value)> {
+        let item = [op.input()].into_iter().chain(op.output()).find(|it| !it.is_null())?;
+        Some((op.key(), item))
+    }
+    if !whole.request.claims.objects.iter().any(|it| it.is_container() || *it == ModelKind::Set) {
+        return true;
+    }
+    let items: BTreeSet<_> = part.ops().filter_map(|op| item(&op)).collect();
+    let kept = origins(part.ops());
+    let belongs = |op: &OpView<'_>| {
+        op.invoke.original_index().is_some_and(|it| kept.contains(&it))
+            || !matches!(op.verb(), "contains" | "peek" | "read")
+                && item(op).map_or(op.outcome == EventType::Info, |it| items.contains(&it))
+    };
+    let culprits = |part: &History| {
+        let (part, verdict) = check_part(written(part), whole);
+        let ops = verdict.anomalies.iter().flat_map(|it| part.ops_at(&it.ops));
+        (verdict.valid == Valid::False).then(|| origins(ops))
+    };
+    let all = culprits(&linearizable::original(whole.history).part(belongs, |_| false));
+    all.zip(culprits(part)).is_some_and(|(a, b)| a.is_empty() || b.is_empty() || !a.is_disjoint(&b))
+}
+
+/// Checks a part as `quorate check` checks its file. Returns what the verdict is about, too.
+fn check_part(mut part: History, whole: Whole<'_>) -> (History, Verdict) {
+    part.set_from_start();
+    let request = Request { source: None, ..whole.request.clone() };
+    let (assumed, verdict) = check_until(&part, &request, whole.stop);
+    (assumed.unwrap_or(part), verdict)
 }
 
 /// Returns the history without the refusals and the order that its reader has only assumed.
@@ -246,6 +280,7 @@ fn despite_first_reads(whole: Whole<'_>) -> Option<History> {
             && remains
             && keeps_writers(part, history, &request.claims)
             && is_beyond_doubt(part.clone(), whole)
+            && fails_with_changes(part, History::clone, whole)
     };
     let mut smallest = reduce::reduce(history, &verdict.anomalies.first()?.ops, stop, fails);
     smallest.set_from_start();
@@ -302,7 +337,7 @@ fn writers<'a>(history: &'a History, part: &'a History) -> BTreeMap<KeyedValue<'
     counts
 }
 
-/// The type of an anomaly, its subject, and the original indices of its events if they matter.
+/// The type or the explanation of an anomaly, its subject, and the original indices of its events.
 type Identity = (String, Option<(Json, Json)>, Vec<i64>);
 
 /// Returns what identifies an anomaly in every part of a history that shows it.
@@ -323,5 +358,7 @@ fn identity(history: &History, anomaly: &Anomaly) -> Identity {
             history.ops_at(&anomaly.ops).into_iter().filter(|it| !ASKS.contains(&it.verb()));
         indices.push(changes.take(1).count() as i64);
     }
-    (anomaly.kind.clone(), subject, indices)
+    // These have several proofs of one type, and their explanations name no indices.
+    let is_exact = [FEED.name, LOG.name].contains(&&*anomaly.checker);
+    (if is_exact { &anomaly.explanation } else { &anomaly.kind }.clone(), subject, indices)
 }

@@ -197,7 +197,7 @@ fn with_query(url: &str, options: BTreeMap<String, String>) -> String {
     for (key, value) in options {
         let name = format!("{}=", text::url(&key));
         pairs.retain(|pair| !pair.starts_with(&name));
-        pairs.push(name + &text::url(&value));
+        pairs.push(name + &text::url(&secret::hide(&value)));
     }
     if pairs.is_empty() { url.to_owned() } else { format!("{base}?{}", pairs.join("&")) }
 }
@@ -334,6 +334,8 @@ mod tests {
         assert!(options.is_empty());
         assert_eq!(external.argument, "http://[::1]:80/x?y=1&level=a%20b");
         assert_eq!(external.name, "http-1-80-x");
+        let options = [("writes".to_owned(), "mysql://me:Sekr1t@h".to_owned())];
+        assert!(!with_query("mysql://h", options.into()).contains("Sekr1t"));
         let error = target_choice("postgers", &mut BTreeMap::new()).unwrap_err().to_string();
         for part in ["raft-kv", "redis-sentinel", "./mystore.toml", "quorate new", "redis://"] {
             assert!(error.contains(part), "{error}");

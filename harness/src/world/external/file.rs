@@ -19,8 +19,8 @@ use std::time::Duration;
 use toml::de::{DeTable, DeValue};
 
 /// Commands whose server is the child of a daemon, and so no process of the node.
-const BY_DAEMONS: [&str; 5] =
-    ["docker run ", "docker start ", "docker compose ", "docker-compose ", "systemctl start "];
+const BY_DAEMONS: &str = "docker run |docker start |docker container |docker compose |\
+                          docker-compose |systemctl start |systemctl restart ";
 /// The default time limit of an operation.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The default time in which nodes must become ready.
@@ -198,7 +198,7 @@ impl TargetFile {
         let starts: Vec<_> = (1..=nodes).filter_map(|node| self.commands(node).start).collect();
         let mut lines =
             starts.iter().flat_map(|it| it.lines()).filter_map(|it| it.split('#').next());
-        let daemon = lines.find_map(|line| BY_DAEMONS.iter().find(|it| line.contains(**it)));
+        let daemon = lines.find_map(|line| BY_DAEMONS.split('|').find(|it| line.contains(it)));
         daemon.map_or(Ok(()), |words| {
             Err(format!(
                 "`start` uses `{words}…`, so a daemon would start the server, and kills and pauses \

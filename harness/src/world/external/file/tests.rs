@@ -51,6 +51,7 @@ fn only_the_nodes_of_a_run_need_commands() {
 fn no_daemon_may_start_the_server() {
     let check = |start| parse(&format!("client = 'c'\nstart = '{start}'")).unwrap().check_start(1);
     assert!(check("exec docker run --rm redis").unwrap_err().contains("would miss it"));
+    assert!(check("docker container run redis").is_err() && check("systemctl restart x").is_err());
     assert_eq!(check("./docker-compose/store # not docker run x"), Ok(()));
 }
 
