@@ -391,7 +391,7 @@ pub fn find_foreign_change<'h>(
         if (TAKES.contains(&f) || f == "release") && is_stray(&op) {
             changes.entry(None).or_insert(op);
         }
-        let is_harmless = asks(f) || harmless.contains(&f) || harmless.contains(&op.f().as_str());
+        let is_harmless = asks(f) || harmless.contains(&f);
         if is_harmless && !(matches!(f, "acquire" | "release") && names_keys(&op)) {
             continue;
         }

@@ -174,7 +174,7 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     }
     let how = "in a password, write `#` as %23, `?` as %3F and `/` as %2F; in a name, `@` as %40";
     let hint = if url.contains('@') { format!("; {how}") } else { String::new() };
-    let hidden = || mask(&hide(shown));
+    let hidden = || hide(&mask(shown));
     let mut url =
         Url::parse(&url).map_err(|error| format!("{} is not a URL: {error}{hint}", hidden()))?;
     // Errors of clients quote the URL with the escapes that the parser has added.

@@ -265,6 +265,14 @@ impl<'a> Store<'a> {
         Some(())
     }
 
+    /// Returns whether a put that changed `key` has changed its other keys, too. A store may skip a
+    /// pair that it already has.
+    fn is_whole(&self, put: &OpView<'a>, key: &Value) -> bool {
+        let may_skip = |it: &Attempts<'_>| self.has_parts || it.has_succeeded || it.is_omitted;
+        let mut others = pairs(put.input()).into_iter().flatten().filter(|pair| pair.0 != key);
+        !others.any(|pair| self.attempts.get(&pair).is_none_or(may_skip))
+    }
+
     /// Finds out which put made a change that a watch reported.
     fn explain(
         &mut self,
@@ -319,8 +327,7 @@ impl<'a> Store<'a> {
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
-            let is_whole = !self.has_parts || matches!(put.input().as_list(), Some([_]));
-            if is_whole && crashed.iter().all(|it| it.input() == put.input()) {
+            if crashed.iter().all(|it| it.input() == put.input()) && self.is_whole(&put, key) {
                 // Only this put or its retry made the change, so the other changes are known too.
                 self.puts.insert(revision, put);
                 for pair in asked(&put) {

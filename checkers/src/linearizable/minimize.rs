@@ -382,6 +382,9 @@ fn has_unnamed_causes(history: &History) -> bool {
 fn periods(history: &History, _: ModelKind) -> Vec<Option<u32>> {
     let (mut period, mut items, mut busy_until) = (0, 0, 0);
     let of_op = |op: OpView<'_>| {
+        // After a take that no add explains, the count says nothing.
+        busy_until =
+            if items < 0 && busy_until < op.invoke.index.0 { u32::MAX } else { busy_until };
         period += u32::from(items == 0 && busy_until < op.invoke.index.0);
         let end = op.end().filter(|_| op.outcome != EventType::Info);
         busy_until = busy_until.max(end.map_or(u32::MAX, |end| end.0));

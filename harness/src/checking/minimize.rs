@@ -205,18 +205,29 @@ fn fails_with_changes(part: &History, written: fn(&History) -> History, whole: W
     }
     let items: BTreeSet<_> = part.ops().filter_map(|op| item(&op)).collect();
     let kept = origins(part.ops());
-    let belongs = |op: &OpView<'_>| {
-        op.invoke.original_index().is_some_and(|it| kept.contains(&it))
-            || !matches!(op.verb(), "contains" | "peek" | "read")
-                && item(op).map_or(op.outcome == EventType::Info, |it| items.contains(&it))
+    let is_kept = |op: &OpView<'_>| op.invoke.original_index().is_some_and(|it| kept.contains(&it));
+    let explains = |op: &OpView<'_>| {
+        !matches!(op.verb(), "contains" | "peek" | "read")
+            && item(op).map_or(op.outcome == EventType::Info, |it| items.contains(&it))
     };
+    let full =
+        linearizable::original(whole.history).part(|op| is_kept(op) || explains(op), |_| false);
+    // Without more of its adds than of its takes, an item would seem to be taken too often.
+    let end = part.events().last().and_then(EventView::original_index);
+    let removed = full.ops().filter(|op| !is_kept(op) && op.invoke.original_index() < end);
+    let mut surplus: BTreeMap<_, i64> = BTreeMap::new();
+    surplus.extend(part.ops().filter(|op| op.input().is_null()).map(|op| (item(&op), 0)));
+    for op in removed.filter(|op| op.outcome != EventType::Fail) {
+        surplus.entry(item(&op)).and_modify(|it| *it += if op.input().is_null() { -1 } else { 1 });
+    }
     let culprits = |part: &History| {
         let (part, verdict) = check_part(written(part), whole);
         let ops = verdict.anomalies.iter().flat_map(|it| part.ops_at(&it.ops));
         (verdict.valid == Valid::False).then(|| origins(ops))
     };
-    let all = culprits(&linearizable::original(whole.history).part(belongs, |_| false));
-    all.zip(culprits(part)).is_some_and(|(a, b)| a.is_empty() || b.is_empty() || !a.is_disjoint(&b))
+    let agree =
+        |(a, b): (BTreeSet<_>, BTreeSet<_>)| a.is_empty() || b.is_empty() || !a.is_disjoint(&b);
+    surplus.values().all(|it| *it <= 0) && culprits(&full).zip(culprits(part)).is_some_and(agree)
 }
 
 /// Checks a part as `quorate check` checks its file. Returns what the verdict is about, too.

@@ -82,6 +82,14 @@ pub fn target_choice(
         return external(argument.to_owned(), argument, file, known.text.to_owned());
     }
     if argument.contains("://") {
+        // Once it is escaped, a password in a value would not be recognized.
+        let has_login = |name, value: &str| {
+            secret::hide(value) != value || name == "writes" && value.contains('@')
+        };
+        if let Some((name, _)) = options.iter().find(|it| has_login(it.0, it.1)) {
+            let why = format!("remove the login from `{name}`, or write {} in it", secret::MARK);
+            return Err(usage_error(why));
+        }
         let url = secret::hide(&with_query(argument, std::mem::take(options)));
         let text = format!("client = {}\n", serde_json::Value::from(url.as_str()));
         let file = TargetFile::parse(&text, Path::new(&url)).map_err(usage_error_from)?;
@@ -197,7 +205,7 @@ fn with_query(url: &str, options: BTreeMap<String, String>) -> String {
     for (key, value) in options {
         let name = format!("{}=", text::url(&key));
         pairs.retain(|pair| !pair.starts_with(&name));
-        pairs.push(name + &text::url(&secret::hide(&value)));
+        pairs.push(name + &text::url(&value).replace(&text::url(secret::MARK), secret::MARK));
     }
     if pairs.is_empty() { url.to_owned() } else { format!("{base}?{}", pairs.join("&")) }
 }
@@ -334,8 +342,13 @@ mod tests {
         assert!(options.is_empty());
         assert_eq!(external.argument, "http://[::1]:80/x?y=1&level=a%20b");
         assert_eq!(external.name, "http-1-80-x");
-        let options = [("writes".to_owned(), "mysql://me:Sekr1t@h".to_owned())];
-        assert!(!with_query("mysql://h", options.into()).contains("Sekr1t"));
+        for value in ["mysql://me:Sekr1t@h", "me:Sekr1t@h"] {
+            let mut options = [("writes".to_owned(), value.to_owned())].into();
+            let error = target_choice("mysql://h", &mut options).unwrap_err().to_string();
+            assert!(error.contains("`writes`") && !error.contains("Sekr1t"), "{error}");
+        }
+        let options = [("token".to_owned(), secret::MARK.to_owned())].into();
+        assert_eq!(with_query("http://h", options), "http://h?token=$QUORATE_PASSWORD");
         let error = target_choice("postgers", &mut BTreeMap::new()).unwrap_err().to_string();
         for part in ["raft-kv", "redis-sentinel", "./mystore.toml", "quorate new", "redis://"] {
             assert!(error.contains(part), "{error}");
