@@ -374,7 +374,7 @@ fn asks(verb: &str) -> bool {
 pub fn find_foreign_change<'h>(
     history: &'h History,
 ) -> impl Fn(&[OpIndex], bool) -> Option<OpView<'h>> {
-    let harmless = ["acquire", "crash", "init", "keys", "mget", "ping", "release", "scan", "size"];
+    let harmless = ["acquire", "crash", "keys", "mget", "ping", "release", "scan", "size"];
     let has_unnamed = history.ops().any(|op| op.key().is_none() && asks(op.verb()));
     let first = history.ops().find(|op| op.key().is_some());
     // A key is absent, single or a list. `MGET` and `BLPOP` have another form than their writes.

@@ -79,6 +79,8 @@ pub fn mask(output: &str) -> String {
     // In JSON, Python also escapes all but ASCII, and Go the characters of HTML.
     let escapes: [fn(char) -> bool; 3] = [|_| false, |c| !c.is_ascii(), |c| "<>&".contains(c)];
     let forms = passwords.iter().flat_map(|it| escapes.map(|more| in_json(it, more)));
+    let in_urls = |it: &String| [text::url(it), text::url(it).replace('/', "%2F")];
+    let forms = forms.chain(passwords.iter().flat_map(in_urls));
     let in_python = passwords.iter().map(|it| it.replace('\\', r"\\"));
     let forms: BTreeSet<String> = forms.chain(in_python).chain(passwords.clone()).collect();
     let mut passwords = Vec::from_iter(forms);
@@ -452,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn passwords_are_masked_in_json() {
+    fn passwords_are_masked_with_escapes() {
         hide_option("password", "ä&\"~7");
         for form in [r#"ä&\"~7"#, r#"\u00e4&\"~7"#, r#"ä\u0026\"~7"#] {
             assert_eq!(mask(form), MARK);
@@ -461,6 +463,8 @@ mod tests {
         assert_eq!(mask(r#"~8"a\b"#), MARK);
         hide("x=$(db --password=~9abc)");
         assert_eq!(mask("~9abc"), MARK);
+        hide_option("token", "Zq1x+b/c=");
+        assert_eq!([mask("Zq1x%2Bb%2Fc%3D"), mask("Zq1x%2Bb/c%3D")], [MARK; 2]);
     }
 
     #[test]

@@ -87,7 +87,8 @@ pub fn target_choice(
             secret::hide(value) != value || name == "writes" && value.contains('@')
         };
         if let Some((name, _)) = options.iter().find(|it| has_login(it.0, it.1)) {
-            let why = format!("remove the login from `{name}`, or write {} in it", secret::MARK);
+            let other = if name == "writes" { "" } else { ", or write $QUORATE_PASSWORD in it" };
+            let why = format!("remove the login from `{name}`{other}");
             return Err(usage_error(why));
         }
         let url = secret::hide(&with_query(argument, std::mem::take(options)));
