@@ -296,14 +296,18 @@ fn may_select(history: &History, asks: &[(&Value, &Value)]) -> bool {
 fn late_init(history: &History) -> Option<String> {
     let mut first = BTreeMap::new();
     for op in history.ops().filter(|op| op.verb() != "init") {
-        first.entry(op.key()).or_insert(op);
+        let (_, time) = first.entry(op.key()).or_insert((op, i128::MAX));
+        *time = op.invoke.recorded_time().min(*time);
     }
     let lists_rows = |value: &Value| value.as_map().is_some_and(|rows| !rows.is_empty());
     let has_rows = |op: &OpView<'_>| {
         op.verb() == "init"
             && op.output().is_some_and(|it| lists_rows(it) || lists_rows(op.input()))
     };
-    let is_late = |op: &OpView<'_>| first.get(&op.key()).is_some_and(|txn| !op.precedes(txn));
+    let is_late = |op: &OpView<'_>| {
+        let overlaps = |time| op.complete.is_some_and(|it| history.may_end_after(it, time));
+        first.get(&op.key()).is_some_and(|(txn, time)| !op.precedes(txn) || overlaps(*time))
+    };
     let op = history.ops().filter(has_rows).find(is_late).filter(|_| history.has_real_time())?;
     Some(format!(
         "The init at index {} ended after a transaction had begun, so its rows may not have \

@@ -204,9 +204,15 @@ impl History {
     pub fn has_late_init(&self) -> bool {
         let inits = self.events().iter().take_while(|event| event.process() == Process::Nemesis);
         let inits = inits.filter(|event| event.f().as_str() == "init");
-        let end = self.declared(INITIAL).and(inits.map(EventView::recorded_time).max());
-        let tie = i128::from(self.declared(TIES) == Some(&Value::Bool(true)));
-        end.is_some_and(|end| self.ops().any(|op| op.invoke.recorded_time() - tie < end))
+        let end = self.declared(INITIAL).and(inits.max_by_key(|it| it.recorded_time()));
+        end.is_some_and(|end| {
+            self.ops().any(|op| self.may_end_after(end, op.invoke.recorded_time()))
+        })
+    }
+
+    /// Returns whether the times allow that a completion came after an event with this `time`.
+    pub(crate) fn may_end_after(&self, end: EventView<'_>, time: i128) -> bool {
+        time - i128::from(self.declared(TIES) == Some(&Value::Bool(true))) < end.recorded_time()
     }
 
     /// Returns such a history. It is empty for locks, whose holders are the processes.

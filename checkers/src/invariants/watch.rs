@@ -265,19 +265,6 @@ impl<'a> Store<'a> {
         Some(())
     }
 
-    /// Returns whether the put of a change has changed its other keys, too. A store may skip a pair
-    /// that it already has.
-    fn is_whole(&self, put: &OpView<'a>, change: Change<'a>) -> bool {
-        let may_skip = |pair: (&'a Value, &'a Value)| {
-            let last =
-                self.changes.range(..change).rfind(|(it, _)| it.0 < change.0 && it.1 == pair.0);
-            self.has_parts
-                || self.attempts.get(&pair).is_some_and(|it| it.is_omitted)
-                || last.is_some_and(|(_, (value, _))| *value == pair.1)
-        };
-        !pairs(put.input()).into_iter().flatten().filter(|pair| pair.0 != change.1).any(may_skip)
-    }
-
     /// Finds out which put made a change that a watch reported.
     fn explain(
         &mut self,
@@ -332,7 +319,8 @@ impl<'a> Store<'a> {
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
-            if crashed.iter().all(|it| it.input() == put.input()) && self.is_whole(&put, change) {
+            let is_whole = !self.has_parts || matches!(put.input().as_list(), Some([_]));
+            if is_whole && crashed.iter().all(|it| it.input() == put.input()) {
                 // Only this put or its retry made the change, so the other changes are known too.
                 self.puts.insert(revision, put);
                 for pair in asked(&put) {

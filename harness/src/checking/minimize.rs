@@ -10,7 +10,7 @@ use quorate_checkers::checker::{
 use quorate_checkers::history::{ASKS, EventType, EventView, History, OpIndex, OpView};
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::reduce;
-use quorate_checkers::transactions::request;
+use quorate_checkers::transactions::{Workload, request};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use serde_json::Value as Json;
@@ -114,6 +114,8 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
     let guessed = guessed.filter(|it| request.source.is_some() || claims.guarantees.contains(it));
     let written = if declares { when_written } else { History::clone };
     let book = last_book(history);
+    // Without a delete or an insert, a read that rightly missed a row seems stale.
+    let has_rows = Workload::guess(history).ok() == Some(Workload::ClosedPredicate);
     let fails = |part: &History| {
         let smaller = run_checkers(part, request, stop);
         let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
@@ -124,6 +126,7 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
         smaller.valid == Valid::False
             && keeps_writers(part, history, claims)
             && last_book(part) == book
+            && (!has_rows || keeps_an_anomaly(part, whole))
             && (guessed.is_none() || own_checker(&when_written(part)) == guessed)
             && (initial.is_empty() || smaller.anomalies.iter().any(is_certain))
             && smaller.anomaly_types.iter().all(is_known)
@@ -143,6 +146,14 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
         evidence.extend(sources(history, &evidence));
     }
     reduce::reduce(history, &evidence, stop, fails)
+}
+
+/// Checks whether a part has all operations of an anomaly of the whole history.
+fn keeps_an_anomaly(part: &History, Whole { history, verdict, .. }: Whole<'_>) -> bool {
+    let kept = origins(part.ops());
+    let origin = |op: &OpView<'_>| op.invoke.original_index().unwrap_or(op.invoke.index.0.into());
+    let mut all = verdict.anomalies.iter().map(|it| history.ops_at(&it.ops));
+    all.any(|ops| ops.iter().all(|op| kept.contains(&origin(op))))
 }
 
 /// Returns the last book of orders. Without it, an earlier one would count as final.

@@ -83,12 +83,8 @@ pub fn target_choice(
     }
     if argument.contains("://") {
         // Once it is escaped, a password in a value would not be recognized.
-        let has_login = |name, value: &str| {
-            secret::hide(value) != value || name == "writes" && value.contains('@')
-        };
-        if let Some((name, _)) = options.iter().find(|it| has_login(it.0, it.1)) {
-            let other = if name == "writes" { "" } else { ", or write $QUORATE_PASSWORD in it" };
-            let why = format!("remove the login from `{name}`{other}");
+        if let Some((name, _)) = options.iter().find(|it| secret::hide(it.1) != *it.1) {
+            let why = format!("remove the password from `{name}`");
             return Err(usage_error(why));
         }
         let url = secret::hide(&with_query(argument, std::mem::take(options)));
@@ -184,6 +180,9 @@ fn external(argument: String, name: &str, file: TargetFile, text: String) -> Res
         }
         for url in (1..=NODES_MAX).filter_map(|node| file.commands(node).client) {
             known.check_query(&secret::hide(&url)).map_err(usage_error_from)?;
+            let writes = url.split(['?', '&']).find(|it| it.starts_with("writes="));
+            let has_login = writes.is_some_and(|it| it.contains('@') || it.contains("%40"));
+            anyhow::ensure!(!has_login, usage_error("`writes` must be HOST:PORT, without a login"));
         }
     }
     let target = ExternalTarget { argument, name: folder_name(name), file, text, remote: None };
@@ -348,6 +347,7 @@ mod tests {
             let error = target_choice("mysql://h", &mut options).unwrap_err().to_string();
             assert!(error.contains("`writes`") && !error.contains("Sekr1t"), "{error}");
         }
+        assert!(target_choice("mysql://h:1?writes=me:Sekr1t@h", &mut BTreeMap::new()).is_err());
         let options = [("token".to_owned(), secret::MARK.to_owned())].into();
         assert_eq!(with_query("http://h", options), "http://h?token=$QUORATE_PASSWORD");
         let error = target_choice("postgers", &mut BTreeMap::new()).unwrap_err().to_string();
