@@ -63,6 +63,7 @@ pub(crate) fn fits(text: &str, pattern: &str) -> bool {
 }
 
 #[test]
+#[ignore = "takes minutes: run it with --ignored, as .ci/run does"]
 fn commands_print_the_output_shown_in_the_course() {
     let binary = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap();
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap());

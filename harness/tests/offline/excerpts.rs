@@ -36,6 +36,7 @@ fn cut(events: &[Value], rng: &mut ChaCha8Rng) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "takes minutes: run it with --ignored, as .ci/run does"]
 fn no_excerpt_of_a_correct_run_is_invalid() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for run in [

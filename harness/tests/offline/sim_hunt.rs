@@ -200,6 +200,7 @@ const RARE_BUGS: &[(&str, u64)] = &[
 ];
 
 #[test]
+#[ignore = "takes minutes: run it with --ignored, as .ci/run does"]
 fn each_bug_is_found() {
     let rare = if nightly() || std::env::var_os("CI").is_some() { RARE_BUGS } else { &[] };
     for (bug, within) in BUGS.iter().chain(rare) {
