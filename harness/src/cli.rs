@@ -22,7 +22,7 @@ pub mod sim;
 pub mod storm;
 pub mod why;
 
-pub use crate::usage::{UsageError, file_error, usage_error, usage_error_from};
+pub use crate::usage::{UsageError, usage_error, usage_error_from};
 
 use crate::terminal::out;
 use crate::world::external::{scratch, supervise};

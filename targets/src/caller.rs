@@ -85,8 +85,6 @@ pub enum NextAction {
         to: NodeId,
         /// The request; its session is the same for all attempts.
         request: Request,
-        /// The number of the attempt for this request, from 1.
-        attempt: u32,
         /// The time at which the attempt is abandoned.
         until: Duration,
     },
@@ -291,8 +289,7 @@ impl ClientOperation {
         let until = (now + timeout).min(self.deadline);
         self.attempts += 1;
         self.state = State::Trying { until };
-        let request = self.request.clone();
-        NextAction::Send { to: self.to, request, attempt: self.attempts, until }
+        NextAction::Send { to: self.to, request: self.request.clone(), until }
     }
 
     fn finish(&mut self, outcome: Outcome) -> NextAction {

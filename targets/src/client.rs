@@ -59,7 +59,7 @@ impl Client {
                     sleep_until(origin + until).await;
                     Event::Wake
                 }
-                NextAction::Send { to, request, until, .. } => {
+                NextAction::Send { to, request, until } => {
                     let attempt = self.attempt(to, &request);
                     timeout_at(origin + until, attempt).await.unwrap_or(Event::Wake)
                 }

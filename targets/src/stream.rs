@@ -584,9 +584,4 @@ impl Stream {
     pub fn epoch(&self, partition: u16) -> u64 {
         self.part(partition).state.as_ref().map_or(0, |state| state.epoch)
     }
-
-    /// Returns the number of partitions.
-    pub fn partitions(&self) -> u16 {
-        self.rules.partitions
-    }
 }

@@ -28,13 +28,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Returns whether all operations append to lists or read them. Without appends, a list that is not
 /// empty may as well be the value of a register.
 pub fn is_lists(history: &History) -> bool {
-    let reads = || history.ops().filter(|op| op.verb() == "read");
+    let reads = history.ops().filter(|op| op.verb() == "read").count();
     let is_error = |it: &Value| it.has_error() && it.as_list().is_none();
-    let results =
-        || reads().filter_map(|op| op.output()).filter(|it| !it.is_null() && !is_error(it));
+    let results = || history.results_of_reads().filter(|it| !it.is_null() && !is_error(it));
     let appends = history.ops().filter(|op| op.f().as_str() == "append").count();
     let fits = |list: &Value| list.as_list().is_some_and(|list| appends > 0 || list.is_empty());
-    appends + reads().count() == history.operations().len()
+    appends + reads == history.operations().len()
         && results().all(fits)
         && (appends > 0 || results().next().is_some())
 }

@@ -114,9 +114,7 @@ impl History {
     /// Returns a history for each choice of statuses that may be refusals. In it, the adds with
     /// these statuses have failed; one of them comes with it. All events keep their indices.
     pub fn with_refused_adds(&self) -> Vec<(History, OpView<'_>)> {
-        let found =
-            |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_int).is_some();
-        let is_counter = self.ops().any(found);
+        let is_counter = self.results_of_reads().any(|it| it.as_int().is_some());
         let mut unclear = self.unclear_words(is_counter);
         unclear.extend(if is_counter { self.unclear_bits() } else { Vec::new() });
         unclear.extend(self.missing_rows());
@@ -187,7 +185,8 @@ impl History {
         self.results_of_reads().any(Value::is_null)
     }
 
-    fn results_of_reads(&self) -> impl Iterator<Item = &Value> {
+    /// Returns the results of the successful reads.
+    pub(crate) fn results_of_reads(&self) -> impl Iterator<Item = &Value> {
         self.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output())
     }
 
@@ -348,9 +347,8 @@ impl History {
     /// Returns a test for adds. A word that an `append` to a text returns is no status if it ends
     /// with some argument, because it may be the whole text.
     fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool {
-        let is_text =
-            |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_str).is_some();
-        let has_texts = self.names().contains("append") && self.ops().any(is_text);
+        let is_text = |result: &Value| result.as_str().is_some();
+        let has_texts = self.names().contains("append") && self.results_of_reads().any(is_text);
         let arguments = self.ops().map(|op| op.input()).chain([self.initial()]);
         let strip = LazyCell::new(|| strip_any(arguments));
         let is_contents =

@@ -137,8 +137,7 @@ pub fn has_rows<'h>(history: &'h History) -> bool {
     // In EDN, rows may come as a set, unless sets are what is written.
     let is_set = |value: &Value| matches!(value, Value::Set(_));
     let finds_sets = || {
-        let reads = history.ops().filter(|op| op.verb() == "read");
-        let mut found = reads.filter_map(|op| op.output()).filter(|it| !it.is_null()).peekable();
+        let mut found = history.results_of_reads().filter(|it| !it.is_null()).peekable();
         found.peek().is_some() && found.all(is_set) && !writes().any(|op| is_set(op.input()))
     };
     history.ops().all(|op| op.verb() == "read" || inserts(op))

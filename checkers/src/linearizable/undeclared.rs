@@ -114,13 +114,12 @@ fn begins_with_acquire(group: &KeyGroup<'_>) -> bool {
 /// Returns the history without rows, if reads found a number that nobody added. One such sum may
 /// fit by chance, so it counts only if an amount repeats or is missing, which is unusual for a set.
 fn with_bare_sums(history: &History) -> Option<History> {
-    let all = |f| history.ops().filter(move |op| op.verb() == f);
-    let amounts = all("add").map(|op| op.input()).filter(|it| !it.is_null());
+    let adds = || history.ops().filter(|op| op.verb() == "add");
+    let amounts = adds().map(|op| op.input()).filter(|it| !it.is_null());
     let added: BTreeSet<_> = amounts.map(Value::as_int).collect::<Option<_>>()?;
-    let found =
-        all("read").filter_map(|op| op.output()).map(Value::cell).filter(|it| !it.is_null());
+    let found = history.results_of_reads().map(Value::cell).filter(|it| !it.is_null());
     let sums: BTreeSet<_> = found.map(Value::as_int).collect::<Option<_>>()?;
-    let is_likely = !sums.is_subset(&added) && (sums.len() > 1 || added.len() < all("add").count());
+    let is_likely = !sums.is_subset(&added) && (sums.len() > 1 || added.len() < adds().count());
     let bare = |event: Event| Event { value: event.value.cell().clone(), ..event };
     is_likely.then(|| History::collect(history.events().iter().map(Event::from).map(bare)))?.ok()
 }

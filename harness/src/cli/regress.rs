@@ -3,7 +3,7 @@
 use super::run::{Output, Tally, resolve_again};
 use super::usage_error;
 use crate::checking::{NO_OPERATIONS, Request, run::NO_WRITES, share::is_answered};
-use crate::plan::command::quote;
+use crate::plan::command;
 use crate::run::{FinishedRun, Run, machine, results};
 use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
@@ -55,7 +55,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             }
             let name = path.display().to_string();
             tally.add(&name, &done, args.output.format);
-            results.add(&name, &done.plan, &done);
+            results.add(&name, &done);
         }
         tally.finish(args.output.format, results)
     })
@@ -92,7 +92,7 @@ fn files(path: &Path) -> Result<Vec<PathBuf>> {
 
 fn read(path: &Path) -> Result<Run> {
     let mut plan = results::read_plan(path)?;
-    plan.command = format!("quorate regress {}", quote(&path.display().to_string()));
+    plan.command = command::about("regress", path);
     let refuse = |error| usage_error(format!("{}: {error:#}", path.display()));
     Ok(Run { completes_schedule: true, ..resolve_again(plan).map_err(refuse)? })
 }

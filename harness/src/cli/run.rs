@@ -184,7 +184,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             return repeat::main(args, results);
         }
         let done = args.options.output.run_and_print(args.resolve(&args.options)?)?;
-        results.add(&done.plan.name(), &done.plan, &done);
+        results.add(&done.plan.name(), &done);
         args.keep(&done);
         Ok(exit_code(done.verdict.valid))
     })

@@ -40,8 +40,8 @@ pub(super) fn all() -> Vec<Script> {
                     step.anomalous = results.collect();
                 }
             }
-            (number, Some(script)) if number.parse::<usize>().is_ok() => {
-                script.steps.push(Step::of(number.parse().unwrap_or(0), rest));
+            (number, Some(script)) if let Ok(session) = number.parse() => {
+                script.steps.push(Step::of(session, rest));
             }
             (anomaly, _) => scripts.push(Script {
                 anomaly: anomaly.trim_end_matches(':').to_owned(),

@@ -56,7 +56,7 @@ pub(super) fn drawing(scene: &Scene<'_>) -> Markup {
             role="img" aria-label="Lines of nodes with arrows of messages" {
             (bands(scene, bottom + 16.0))
             @for stretch in &scene.time.stretches { (ticks(stretch, bottom + 16.0)) }
-            (lanes(scene, TOP))
+            (lanes(scene))
             @if let Some(x) = scene.causes.first().map(|cause| scene.time.x(cause.at_ns)) {
                 g.cause {
                     line.moment x1=(n(x)) x2=(n(x)) y1="4" y2=(n(bottom + 28.0)) {}
@@ -239,13 +239,13 @@ fn clients(ops: &[OpView<'_>]) -> Vec<Process> {
     ops.iter().map(OpView::process).filter(|client| seen.insert(*client)).collect()
 }
 
-/// Draws the clients' operations from `top` downwards.
-fn lanes(scene: &Scene<'_>, top: f64) -> Markup {
+/// Draws the clients' operations from `TOP` downwards.
+fn lanes(scene: &Scene<'_>) -> Markup {
     let clients = clients(&scene.ops);
     let right = scene.time.right();
     html! {
         @for (at, client) in clients.iter().enumerate() {
-            @let y = top + at as f64 * LANE;
+            @let y = TOP + at as f64 * LANE;
             text.lane x=(n(LEFT - 10.0)) y=(n(y + 22.0)) text-anchor="end" { "client " (client) }
             @for op in scene.ops.iter().filter(|op| op.process() == *client) {
                 @let x = scene.time.x(ops::start(op));

@@ -2,7 +2,6 @@
 //! and the summary that GitHub shows for a job.
 
 use crate::checking::headline;
-use crate::plan::Plan;
 use crate::run::FinishedRun;
 use crate::terminal::out::Style;
 use crate::terminal::{output, summary};
@@ -77,7 +76,8 @@ impl Results {
     }
 
     /// Adds the results of a run.
-    pub fn add(&mut self, name: &str, plan: &Plan, done: &FinishedRun) {
+    pub fn add(&mut self, name: &str, done: &FinishedRun) {
+        let plan = &done.plan;
         let describe = |anomaly: &Anomaly| {
             let style = Style::default();
             let lines = summary::describe_anomaly(anomaly, &done.history, Some(plan), style);

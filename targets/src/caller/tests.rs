@@ -51,10 +51,10 @@ fn run(request: &Request, results: &[AttemptResult], delay: Duration) -> Run {
     let (mut now, mut seen) = (start, Vec::new());
     loop {
         next = match next {
-            NextAction::Send { to, request: sent, attempt, until } => {
+            NextAction::Send { to, request: sent, until } => {
                 assert_eq!((to, &sent), (NodeId(2), request), "bound to its node and session");
                 assert!(until > now && until <= start + policy.total);
-                assert_eq!(attempt as usize, seen.len() + 1);
+                assert_eq!(caller.attempts() as usize, seen.len() + 1);
                 let mut result =
                     results.get(seen.len()).cloned().unwrap_or(AttemptResult::TimedOut);
                 if now + delay >= until {

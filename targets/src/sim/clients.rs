@@ -124,9 +124,7 @@ impl Cluster {
     /// Carries out the caller's decision for `thread`.
     fn carry_out(&mut self, thread: usize, next: NextAction) {
         match next {
-            NextAction::Send { to, request, until, .. } => {
-                self.send(thread, to, request, until.into());
-            }
+            NextAction::Send { to, request, until } => self.send(thread, to, request, until.into()),
             NextAction::Wait { until } => {
                 self.abandon(thread);
                 self.wake(thread, until.into());

@@ -219,7 +219,7 @@ impl Observer<Stream> for Invariants {
         };
         self.record_effects(effects);
         let leads: BTreeSet<u16> = node.led_partitions().map(|(partition, ..)| partition).collect();
-        for partition in 0..node.partitions() {
+        for partition in 0..node.rules.partitions {
             check_epochs(id, partition, node.log(partition))
                 .map_err(violation("epochs never decrease"))?;
             if !leads.contains(&partition) {

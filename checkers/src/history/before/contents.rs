@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Returns the history without the counters whose first read is no sum of any of their adds, and
 /// the result of such a read. Concurrent adds and stale reads hide what exactly they held.
 pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)> {
-    let reads = || history.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());
+    let reads = || history.results_of_reads();
     let has_only_sets = reads().any(|it| it.as_items().is_some()) && !reads().any(Value::is_number);
     let fits =
         |op: OpView<'_>| matches!(op.verb(), "add" | "read") || op.outcome == EventType::Fail;

@@ -157,7 +157,7 @@ pub(super) fn main(args: &Args, results: &mut ci::Results) -> Result<ExitCode> {
         let name = format!("run {run}{of}, seed {seed}");
         if tally.add(&name, &done, options.output.format) {
             *results = ci::Results::default();
-            results.add(&done.plan.name(), &done.plan, &done);
+            results.add(&done.plan.name(), &done);
         }
         args.keep(&done);
         let is_over =

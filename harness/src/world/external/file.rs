@@ -16,7 +16,7 @@ use std::fmt::Display;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use toml::de::{DeTable, DeValue};
+use toml::de::{DeTable as Table, DeValue};
 
 /// Commands whose server is the child of a daemon, and so no process of the node.
 const BY_DAEMONS: &str = "docker run |docker start |docker container |docker compose |\
@@ -152,7 +152,7 @@ impl TargetFile {
     /// Parses the text of a file.
     pub fn parse(text: &str, path: &Path) -> Result<TargetFile, FileError> {
         let source = Source { text, path };
-        let table = DeTable::parse(text).map_err(|error| {
+        let table = Table::parse(text).map_err(|error| {
             let span = error.span().unwrap_or(0..0);
             source.error(&span, format!("invalid TOML: {}", error.message()))
         })?;
@@ -359,7 +359,6 @@ pub fn fill(template: &str, options: &Texts) -> String {
     options.iter().fold(template.to_owned(), replace)
 }
 
-type Table<'t> = DeTable<'t>;
 type Item<'t> = toml::Spanned<DeValue<'t>>;
 type Entry<'a, 't> = (&'a str, Range<usize>, &'a Item<'t>);
 

@@ -259,14 +259,11 @@ impl SimulatedNetwork {
             // Only the texts of an error: masking a result could change the verdict.
             let answer = answer?;
             let is_error = answer.get("type").and_then(Value::as_str) == Some("error");
-            let mask = |(name, value): &(Value, Value)| {
-                let text = value
-                    .as_str()
-                    .filter(|it| is_error && *it != "error" || *name == "text".into());
-                (
-                    name.clone(),
-                    text.map_or_else(|| value.clone(), |it| Value::str(secret::mask(it))),
-                )
+            let mask = |(name, value): &(Value, Value)| match value.as_str() {
+                Some(text) if is_error && text != "error" || *name == "text".into() => {
+                    (name.clone(), Value::str(secret::mask(text)))
+                }
+                _ => (name.clone(), value.clone()),
             };
             return Ok(Value::Map(answer.as_map().unwrap_or_default().iter().map(mask).collect()));
         }
