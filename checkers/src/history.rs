@@ -192,6 +192,8 @@ pub struct History {
     pub(crate) assumes_refusals: bool,
     /// Whether the file may have been cut off inside the result of its last event.
     pub(crate) may_be_cut: bool,
+    /// Whether only the order of the file's lines orders events with equal times.
+    pub(crate) lacks_indices: bool,
     /// Whether the reader has replaced 0, the initial value of its format, by `null`.
     pub zero_is_null: bool,
 }

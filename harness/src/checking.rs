@@ -108,6 +108,9 @@ impl From<Claims> for Request {
 pub fn check(history: &History, request: &Request) -> Verdict {
     let stop = stop_after(request.timeout);
     let (assumed, mut verdict) = check_until(history, request, &stop);
+    if verdict.valid == Valid::False {
+        verdict.notes.extend(history.note_on_ties());
+    }
     // The search for a longest prefix knows no deadlines.
     let in_depth = request.in_depth && request.claims.variant == linearizable::Variant::Plain;
     if let Some(object) = request.claims.objects.first().filter(|_| in_depth) {

@@ -180,7 +180,7 @@ pub(super) fn assemble(
     order::shift_times(&mut drafts, &mut notes);
     order::expect_one_test(&drafts)?;
     tuples::split(&mut drafts, options.has_gaps, &mut notes);
-    let is_bare =
+    let lacks_indices =
         drafts.is_sorted_by(|a, b| a.index.is_none() && a.time.is_some() && a.time <= b.time);
     let mut declared = order::put_in_order(&mut drafts, &mut notes);
     detach_unfinished(&mut drafts, options.has_gaps, &mut notes);
@@ -233,9 +233,9 @@ pub(super) fn assemble(
         };
         builder.push(event).map_err(|error| (draft.at, ReadErrorKind::History(error)))?;
     }
-    let (history, mut notes) = (builder.finish(), notes.sentences());
-    notes.extend(is_bare.then(|| history.note_on_ties()).flatten());
-    Ok(ParsedHistory { history, notes })
+    let mut history = builder.finish();
+    history.lacks_indices = lacks_indices;
+    Ok(ParsedHistory { history, notes: notes.sentences() })
 }
 
 /// Finds an item such as `[:insert 1]`, which must remain equal to its copy in a list of items.

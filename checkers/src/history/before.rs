@@ -144,16 +144,13 @@ impl History {
             |op: &OpView<'_>| op.output().is_some_and(is_set) && success(op) != Some(false);
         let keys = inits().filter(has_set).map(|op| op.key());
         let (verbs, keys) = (self.verbs(), keys.collect::<BTreeSet<_>>());
-        let finds_items = |op: OpView<'_>| {
-            op.verb() == "read" && op.output().is_some_and(|it| it.as_items().is_some())
-        };
         let is_set_add = |op: OpView<'_>| op.verb() == "add" && success(&op).is_some();
         let is_initial = (value.as_items().is_some()
             || value.as_int().is_some()
                 && (verbs.contains("add") || verbs.contains("acquire"))
                 && !TAKES.iter().chain(&["contains"]).any(|verb| verbs.contains(verb))
                 && (verbs.contains("read") || !self.ops().any(is_set_add))
-                && !self.ops().any(finds_items))
+                && !self.results_of_reads().any(|it| it.as_items().is_some()))
             && self.ops().all(|op| keys.contains(&op.key()))
             && !verbs.contains("transfer");
         if !(is_initial || value.is_null() || verbs.contains("transfer"))
@@ -167,8 +164,9 @@ impl History {
             (event.process, event.kind) = (Process::Nemesis, EventType::Info);
         }
         let hides_order = self.has_real_time() && self.hides_order();
-        let History { assumes_refusals, may_be_cut, .. } = *self;
-        *self = History { assumes_refusals, may_be_cut, ..self.with_events(events.into_iter()) };
+        let History { assumes_refusals, may_be_cut, lacks_indices, .. } = *self;
+        let changed = self.with_events(events.into_iter());
+        *self = History { assumes_refusals, may_be_cut, lacks_indices, ..changed };
         if hides_order {
             self.declare(super::REAL_TIME, Some(Value::str(super::declarations::HIDDEN)));
         }

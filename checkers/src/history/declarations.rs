@@ -177,13 +177,16 @@ impl History {
 
     /// Warns if a client begins an operation at the time at which another has ended one. Without
     /// indices, nothing shows whether a coarse clock has sorted these lines.
-    pub(crate) fn note_on_ties(&self) -> Option<String> {
-        let mut end = None;
-        self.events().iter().filter(|it| it.kind() != EventType::Info).find(|event| {
-            let (time, process) = (event.time(), event.process());
-            let ended = end.filter(|(at, _)| *at == time && time > Nanos(0));
-            end = ended.or((event.kind() != EventType::Invoke).then_some((time, process)));
-            event.kind() == EventType::Invoke && ended.is_some_and(|(_, other)| other != process)
+    pub fn note_on_ties(&self) -> Option<String> {
+        let mut ends: Vec<EventView<'_>> = Vec::new();
+        let events = self.events().iter().take_while(|_| self.lacks_indices);
+        events.filter(|it| it.kind() != EventType::Info && it.time() > Nanos(0)).find(|event| {
+            ends.retain(|end| end.time() == event.time());
+            let is_other = |end: &EventView<'_>| end.process() != event.process();
+            if event.kind() != EventType::Invoke && ends.len() < 2 && ends.iter().all(is_other) {
+                ends.push(*event);
+            }
+            event.kind() == EventType::Invoke && ends.iter().any(is_other)
         })?;
         self.declared(TIES).is_none().then(|| {
             format!(
@@ -200,12 +203,12 @@ impl History {
     }
 
     /// Returns whether an operation may have begun before the end of the `init` that gave the
-    /// initial value.
+    /// initial value or set up a bank.
     pub fn has_late_init(&self) -> bool {
         let inits = self.events().iter().take_while(|event| event.process() == Process::Nemesis);
         let inits = inits.filter(|event| event.f().as_str() == "init");
-        let end = self.declared(INITIAL).and(inits.max_by_key(|it| it.recorded_time()));
-        end.is_some_and(|end| {
+        let matters = |_: &_| self.declared(INITIAL).is_some() || self.verbs().contains("transfer");
+        inits.max_by_key(|it| it.recorded_time()).filter(matters).is_some_and(|end| {
             self.ops().any(|op| self.may_end_after(end, op.invoke.recorded_time()))
         })
     }

@@ -92,9 +92,7 @@ pub(crate) fn read_with(
         }
         Ok(())
     })?;
-    let history = builder.finish();
-    notes.extend(lacks_indices.then(|| history.note_on_ties()).flatten());
-    Ok(ParsedHistory { history, notes })
+    Ok(ParsedHistory { history: History { lacks_indices, ..builder.finish() }, notes })
 }
 
 /// Reads the input in pieces of whole lines. Only the last line may lack its newline.

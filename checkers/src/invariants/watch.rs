@@ -79,8 +79,10 @@ struct Store<'a> {
     puts: BTreeMap<i64, OpView<'a>>,
     /// Whether no put is missing from the history.
     is_complete: bool,
-    /// Whether a put wrote only some of its pairs.
+    /// Whether a put wrote only some of its values. Deletions do not count.
     has_parts: bool,
+    /// Whether a put wrote none of its values, perhaps because the keys had them already.
+    has_noops: bool,
     /// The first revision that two puts returned.
     repeated: Option<i64>,
     /// The puts that wrote each pair without returning a revision.
@@ -248,7 +250,10 @@ impl<'a> Store<'a> {
         if let Some(asked) = pairs(op.input()).filter(|asked| !asked.is_empty()) {
             let asked = BTreeSet::from_iter(asked);
             written.iter().all(|pair| asked.contains(pair)).then_some(())?;
-            self.has_parts |= (1..asked.len()).contains(&written.len());
+            let values = |count: usize, pair: &Pair<'_>| count + usize::from(!pair.1.is_null());
+            if written.iter().fold(0, values) < asked.iter().fold(0, values) {
+                *if written.is_empty() { &mut self.has_noops } else { &mut self.has_parts } = true;
+            }
             for pair in asked.into_iter().filter(|_| written.is_empty()) {
                 self.attempts.entry(pair).or_default().is_omitted = true;
             }
@@ -293,8 +298,7 @@ impl<'a> Store<'a> {
             return;
         }
         if let Some(put) = self.puts.get(&revision) {
-            let deletes = value.is_null() && asked(put).contains(&(key, value));
-            if deletes && put.output().is_none() {
+            if put.output().is_none() && asked(put).contains(&(key, value)) {
                 self.changes.insert(change, (value, *put));
                 return;
             }
@@ -319,21 +323,31 @@ impl<'a> Store<'a> {
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
-            let is_whole = !self.has_parts || matches!(put.input().as_list(), Some([_]));
-            if is_whole && crashed.iter().all(|it| it.input() == put.input()) {
+            if crashed.iter().all(|it| it.input() == put.input()) {
                 // Only this put or its retry made the change, so the other changes are known too.
                 self.puts.insert(revision, put);
                 for pair in asked(&put) {
                     let is_new = pair.0 != key && !self.changes.contains_key(&(revision, pair.0));
-                    self.attempts.entry(pair).or_default().used += usize::from(is_new);
+                    let all = self.attempts.entry(pair).or_default();
+                    all.used += usize::from(is_new);
+                    let may_be_skipped = self.has_noops && self.may_have_held(pair, revision);
                     // The deletion of a missing key is no change, so only a watch can show it.
-                    if !pair.1.is_null() {
+                    if !(pair.1.is_null() || self.has_parts || may_be_skipped) {
                         self.changes.insert((revision, pair.0), (pair.1, put));
                     }
                 }
             }
         }
         self.changes.insert(change, (value, by));
+    }
+
+    /// Returns whether a key may have had a value before the put of `revision` wrote it.
+    fn may_have_held(&self, (key, value): Pair<'a>, revision: i64) -> bool {
+        let last = self.changes.range(..(revision, key)).rfind(|(change, _)| change.1 == key);
+        let since = last.map_or(1, |(change, _)| change.0);
+        let has_rival = !self.is_complete || self.attempts[&(key, value)].crashed.len() > 1;
+        last.map_or(!self.is_complete, |(_, (held, _))| *held == value)
+            || has_rival && (since..revision).any(|it| !self.puts.contains_key(&it))
     }
 }
 

@@ -84,7 +84,7 @@ pub fn target_choice(
     if argument.contains("://") {
         // Once it is escaped, a password in a value would not be recognized.
         if let Some((name, _)) = options.iter().find(|it| secret::hide(it.1) != *it.1) {
-            let why = format!("remove the password from `{name}`");
+            let why = format!("write $QUORATE_PASSWORD in place of the password in `{name}`");
             return Err(usage_error(why));
         }
         let url = secret::hide(&with_query(argument, std::mem::take(options)));
