@@ -233,7 +233,9 @@ impl<'a> Minimizer<'a> {
         let part = report.anomalies.first().map(|anomaly| anomaly.kind.as_str());
         report.valid == Valid::False
             && match (self.anomaly.as_deref(), part) {
-                (None | Some("nonlinearizable"), Some(part)) => !DEPENDENT.contains(&part),
+                (None | Some("nonlinearizable"), Some(part)) => {
+                    part != "falling-token" && !DEPENDENT.contains(&part)
+                }
                 (whole, part) => whole == part,
             }
     }

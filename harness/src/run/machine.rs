@@ -13,18 +13,17 @@ use anyhow::Result;
 /// [`prepare`] finds out whether disks can lose power.
 pub fn obstacle(fault: FaultKind, file: &TargetFile) -> Option<String> {
     let because = |why: &str| format!("not possible, because {why}");
-    if let Some(site) = &file.site {
-        return remote_obstacle(fault, site, file).map(because);
-    }
     let uses_data = |node| file.node_commands(node).contains("{data}");
+    let no_disk = (fault == FaultKind::Power && !(1..=file.nodes).any(uses_data))
+        .then_some("only {data} can lose power, and no command uses it");
+    if let Some(site) = &file.site {
+        return remote_obstacle(fault, site, file).or(no_disk).map(because);
+    }
     match fault {
         _ if !file.starts_nodes() => {
             Some(because("Quorate did not start this database; use a target file with `start`"))
         }
-        FaultKind::Power if !(1..=file.nodes).any(uses_data) => {
-            Some(because("only {data} can lose power, and no command uses it"))
-        }
-        FaultKind::Kill | FaultKind::Pause | FaultKind::Power => None,
+        FaultKind::Kill | FaultKind::Pause | FaultKind::Power => no_disk.map(because),
         FaultKind::Partition | FaultKind::Packet => lack_of("networks", namespace::test()),
         FaultKind::Clock | FaultKind::Slow => {
             Some("not possible for the nodes of a target file".to_owned())

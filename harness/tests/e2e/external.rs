@@ -532,6 +532,39 @@ fn runs_that_would_mislead_are_refused() {
 }
 
 #[test]
+fn a_power_cut_over_ssh_needs_the_data_folder() {
+    let bench = Bench::new();
+    let file = format!("client = {PARROT:?}\nstart = 'sleep 86400'");
+    std::fs::write(bench.folder.path().join("s.toml"), file).unwrap();
+    let ran = bench.quorate(&["run", "ssh:nowhere", "--like", "s.toml", "--nemesis", "power"]);
+    assert!(ran.expect(254).stderr.contains("only {data} can lose power"), "{}", ran.stderr);
+}
+
+#[test]
+fn nodes_start_without_the_capabilities_that_docker_withholds() {
+    if !nix::unistd::geteuid().is_root() {
+        return crate::skip::report("only root has capabilities");
+    }
+    let bench = Bench::new();
+    let folder = bench.folder.path();
+    let file = format!("client = {PARROT:?}\nstart = 'touch {{data}}/up && sleep 86400'");
+    std::fs::write(folder.join("s.toml"), file + "\nready = 'rm {data}/up'").unwrap();
+    let run = |permissions| {
+        let script = format!(
+            "chmod {permissions} . && exec setpriv --bounding-set -dac_read_search,-sys_admin,\
+             -net_admin --inh-caps -all \"$0\" run s.toml -t 1 -n 1 --nemesis none \
+             --workload-opt write=0 --workload-opt cas=0"
+        );
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", &script, env!("CARGO_BIN_EXE_quorate")]).current_dir(folder);
+        Ran::from(shell.output().unwrap())
+    };
+    run(755).expect(0);
+    let ran = run(700);
+    assert!(ran.expect(254).stderr.contains("--cap-add DAC_READ_SEARCH"), "{}", ran.stderr);
+}
+
+#[test]
 fn impossible_faults_are_rejected_or_skipped() {
     let bench = Bench::new();
     std::fs::write(bench.folder.path().join("s.toml"), format!("client = {PARROT:?}\n")).unwrap();

@@ -16,7 +16,7 @@ pub(super) fn end_with_parent(signal: Signal) -> nix::Result<()> {
     prctl::set_pdeathsig(signal)
 }
 
-/// Gives up the rights of root, except to read all files.
+/// Gives up the rights of root, except to read all files. In Docker, root lacks this right.
 pub(super) fn become_nobody() -> anyhow::Result<()> {
     let (uid, gid) = shell::nobody();
     extend_capabilities_to_access()?;
@@ -25,9 +25,16 @@ pub(super) fn become_nobody() -> anyhow::Result<()> {
     setresgid(gid, gid, gid)?;
     setresuid(uid, uid, uid)?;
     // Only ambient capabilities survive the start of an ordinary program.
-    let kept = [Capability::CAP_DAC_READ_SEARCH].into_iter().collect();
+    let mut kept = caps::read(None, CapSet::Permitted)?;
+    kept.retain(|it| *it == Capability::CAP_DAC_READ_SEARCH);
     for set in [CapSet::Effective, CapSet::Permitted, CapSet::Inheritable, CapSet::Ambient] {
         caps::set(None, set, &kept)?;
+    }
+    if kept.is_empty() && std::env::current_dir().and_then(std::fs::read_dir).is_err() {
+        eprintln!(
+            "quorate: nodes run as `nobody`, who cannot read this folder. Use a folder that all \
+             users can read, or start the container with --cap-add DAC_READ_SEARCH"
+        );
     }
     Ok(())
 }
