@@ -49,8 +49,13 @@ const LISTED_MAX: usize = 8;
 /// Checks whether the cluster recovered. Takes linear time.
 pub fn check(history: &History) -> CheckerReport {
     let dead: Vec<EventView<'_>> = nemesis_events(history, NODE_DIED).collect();
-    let disturbance = final_phase::disturbance(history);
-    let begun = nemesis_events(history, FINAL_PHASE).next().filter(|_| disturbance.is_none());
+    let mark = nemesis_events(history, FINAL_PHASE).next();
+    let disturbance = final_phase::disturbance(history).or_else(|| {
+        let why =
+            "not checked: without real time, nothing shows which requests followed the faults";
+        (mark.is_some() && !history.has_real_time()).then(|| why.to_owned())
+    });
+    let begun = mark.filter(|_| disturbance.is_none());
     let has_ended = nemesis_events(history, final_phase::RUN_ENDED).next().is_some();
     let unanswered = begun.map_or_else(Vec::new, |it| unanswered_requests(history, it, has_ended));
     if !unanswered.is_empty()

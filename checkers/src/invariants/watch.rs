@@ -325,20 +325,34 @@ impl<'a> Store<'a> {
             *used += 1;
             if crashed.iter().all(|it| it.input() == put.input()) {
                 // Only this put or its retry made the change, so the other changes are known too.
-                self.puts.insert(revision, put);
-                for pair in asked(&put) {
-                    let is_new = pair.0 != key && !self.changes.contains_key(&(revision, pair.0));
-                    let all = self.attempts.entry(pair).or_default();
-                    all.used += usize::from(is_new);
-                    let may_be_skipped = self.has_noops && self.may_have_held(pair, revision);
-                    // The deletion of a missing key is no change, so only a watch can show it.
-                    if !(pair.1.is_null() || self.has_parts || may_be_skipped) {
-                        self.changes.insert((revision, pair.0), (pair.1, put));
+                let (all, is_same) = (asked(&put), |it: &(&Change<'_>, _)| it.0.0 == revision);
+                let below = self.changes.range(..change).rev().take_while(is_same);
+                let mut seen = below.chain(self.changes.range(change..).take_while(is_same));
+                match seen.find(|(other, (wrote, _))| !all.contains(&(other.1, *wrote))) {
+                    Some(((_, other), (wrote, shown_by))) => {
+                        findings.add("unexpected-change", [put, *shown_by, by], || {
+                            format!("{}, but no put wrote this with {wrote} for {other}.", what())
+                        });
                     }
+                    None => self.assign(change, put),
                 }
             }
         }
         self.changes.insert(change, (value, by));
+    }
+
+    /// Adds the changes of a put of unknown outcome, of which a watch has reported one.
+    fn assign(&mut self, (revision, key): Change<'a>, put: OpView<'a>) {
+        self.puts.insert(revision, put);
+        for pair in pairs(put.input()).unwrap_or_default() {
+            let is_new = pair.0 != key && !self.changes.contains_key(&(revision, pair.0));
+            self.attempts.entry(pair).or_default().used += usize::from(is_new);
+            let may_be_skipped = self.has_noops && self.may_have_held(pair, revision);
+            // The deletion of a missing key is no change, so only a watch can show it.
+            if !(pair.1.is_null() || self.has_parts || may_be_skipped) {
+                self.changes.insert((revision, pair.0), (pair.1, put));
+            }
+        }
     }
 
     /// Returns whether a key may have had a value before the put of `revision` wrote it.

@@ -190,12 +190,12 @@ fn external(argument: String, name: &str, file: TargetFile, text: String) -> Res
 }
 
 /// Converts a name to one that is safe as part of a path: words of plain characters, joined by
-/// dashes.
+/// dashes, and at most 100 bytes long.
 pub fn folder_name(name: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "._".contains(c);
     let words = name.split(|c: char| !plain(c)).filter(|word| !word.is_empty());
     let name = words.collect::<Vec<_>>().join("-").trim_matches('.').to_owned();
-    if name.is_empty() { "target".to_owned() } else { name }
+    if name.is_empty() { "target".to_owned() } else { format!("{name:.100}") }
 }
 
 /// Adds options to the query of a URL, where they replace those with the same name.
