@@ -92,6 +92,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     }
     let is_ambiguous = kind == ModelKind::Register && has_unnamed_causes(&smaller.best)
         || kind == ModelKind::Set
+        || kind == ModelKind::Counter && smaller.anomaly.as_deref() == Some("lost-update")
         || smaller.best.verbs().contains("peek");
     smaller.prefix = is_ambiguous.then(|| smaller.best.clone());
     smaller.keep_evidence(&named);

@@ -200,7 +200,7 @@ fn external(
         let others = text::join(promises.keys().filter(|other| *other != wanted), ", ");
         errln!("running the workload {wanted}; choose another with --workload: {others}");
     }
-    let checked = file.check_nodes(nodes).and_then(|()| file.check_start(nodes));
+    let checked = file.check_nodes(nodes).and_then(|()| file.check_start(nodes, &options));
     checked.map_err(|why| usage_error(format!("{argument}: {why}")))?;
     let mut plan = Plan::new(name, entry.name, nodes);
     for (name, value) in target_options {

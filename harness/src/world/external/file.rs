@@ -194,8 +194,9 @@ impl TargetFile {
     }
 
     /// Checks that faults can reach the servers that `start` creates on this many nodes.
-    pub fn check_start(&self, nodes: u16) -> Result<(), String> {
-        let starts: Vec<_> = (1..=nodes).filter_map(|node| self.commands(node).start).collect();
+    pub fn check_start(&self, nodes: u16, options: &Texts) -> Result<(), String> {
+        let starts = (1..=nodes).filter_map(|node| self.commands(node).start);
+        let starts: Vec<_> = starts.map(|start| fill(&start, options)).collect();
         let mut lines =
             starts.iter().flat_map(|it| it.lines()).filter_map(|it| it.split('#').next());
         let daemon = lines.find_map(|line| BY_DAEMONS.split('|').find(|it| line.contains(it)));

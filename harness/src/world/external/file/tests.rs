@@ -49,7 +49,10 @@ fn only_the_nodes_of_a_run_need_commands() {
 
 #[test]
 fn no_daemon_may_start_the_server() {
-    let check = |start| parse(&format!("client = 'c'\nstart = '{start}'")).unwrap().check_start(1);
+    let options = [("program".to_owned(), "docker run redis".to_owned())].into();
+    let file = |start| format!("client = 'c'\nstart = '{start}'\n[options]\nprogram = 'redis'");
+    let check = |start| parse(&file(start)).unwrap().check_start(1, &options);
+    assert!(check("exec {program}").unwrap_err().contains("would miss it"));
     assert!(check("exec docker run --rm redis").unwrap_err().contains("would miss it"));
     assert!(check("docker container run redis").is_err() && check("systemctl restart x").is_err());
     assert_eq!(check("./docker-compose/store # not docker run x"), Ok(()));
