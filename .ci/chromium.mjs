@@ -1,5 +1,5 @@
 // Controls Chromium for tests, through the WebDriver protocol of chromedriver. Needs chromium and
-// chromedriver (Debian: chromium, chromium-driver) and node 18.
+// chromedriver (Debian: chromium, chromium-driver) and Node.js 26.
 
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

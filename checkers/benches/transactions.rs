@@ -196,7 +196,7 @@ impl Case {
         let each = cost.cpu.as_nanos() as f64 / txns as f64;
         let bytes = cost.bytes as f64 / txns as f64;
         let cpu = format!("{:.3} ms", cost.cpu.as_secs_f64() * 1e3);
-        let ratio = ours.map_or_else(String::new, |ours| {
+        let ratio = ours.map_or_default(|ours| {
             format!("{:.1}", cost.cpu.as_secs_f64() / ours.cpu.as_secs_f64())
         });
         println!(

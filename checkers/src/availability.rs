@@ -84,9 +84,9 @@ fn unavailable(failed: &[OpView<'_>], count: usize, least: f64) -> Anomaly {
     let share = (10_000 * (count - failed.len()) / count.max(1)) as f64 / 100.0;
     let percent = (least * 1e8).round() / 1e6;
     let wanted = if least >= 1.0 { "all".into() } else { format!("at least {percent} %") };
-    let first = failed.first().map_or_else(String::new, |op| {
+    let first = failed.first().map_or_default(|op| {
         let error = op.complete.and_then(EventView::error);
-        let error = error.map_or_else(String::new, |error| format!(" ({error})"));
+        let error = error.map_or_default(|error| format!(" ({error})"));
         format!(", the first was {}{error}", describe(op))
     });
     let explanation = format!(

@@ -492,7 +492,7 @@ pub(crate) fn at(node: &str) -> String {
 
 /// Returns ` of k1`, or nothing if there is only one object.
 pub(crate) fn of_key(key: Option<&Value>) -> String {
-    key.map_or_else(String::new, |key| format!(" of {}", key_text(key)))
+    key.map_or_default(|key| format!(" of {}", key_text(key)))
 }
 
 /// Formats a key or another value; strings have no quotes.

@@ -238,5 +238,5 @@ pub(crate) fn moment(event: EventView<'_>) -> String {
 /// Returns ` at 1.204 s`, or nothing if the times of the history are only an order.
 pub(crate) fn when(event: Option<EventView<'_>>) -> String {
     let timed = event.filter(|event| event.is_timed());
-    timed.map_or_else(String::new, |event| format!(" at {}", moment(event)))
+    timed.map_or_default(|event| format!(" at {}", moment(event)))
 }

@@ -30,7 +30,7 @@ impl<T: Clone> Grouped<T> {
         }
         let count = starts.pop().unwrap_or(0) as usize;
         let mut items = items.peekable();
-        let mut sorted = items.peek().map_or_else(Vec::new, |(_, any)| vec![any.clone(); count]);
+        let mut sorted = items.peek().map_or_default(|(_, any)| vec![any.clone(); count]);
         items.for_each(|(group, item)| {
             let next = &mut starts[group as usize + 1];
             sorted[*next as usize] = item;

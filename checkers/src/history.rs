@@ -175,6 +175,7 @@ impl Operation {
 /// and a value or an item of a list 24, unless it repeats a recent one. Each process takes about 40
 /// bytes for each type of its operations.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about the file")]
 pub struct History {
     rows: Vec<Row>,
     blocks: Vec<Block>,

@@ -369,7 +369,7 @@ fn statuses(
     has_words: bool,
 ) -> BTreeSet<usize> {
     let names = |at: usize| nodes(events[at], known).into_iter().flatten();
-    let is_paired = events.len() != 3 && events.chunks_exact(2).all(|it| it[0].f() == it[1].f());
+    let is_paired = events.len() != 3 && events.as_chunks().0.iter().all(|[a, b]| a.f() == b.f());
     let seconds = (1..events.len()).step_by(2).filter(|_| is_paired);
     let is_node = |it: String| may_be_node(&it, known) || has_words && !CHOICES.contains(&&*it);
     let is_status = |at: &usize| {

@@ -57,7 +57,7 @@ pub fn check(history: &History) -> CheckerReport {
     });
     let begun = mark.filter(|_| disturbance.is_none());
     let has_ended = nemesis_events(history, final_phase::RUN_ENDED).next().is_some();
-    let unanswered = begun.map_or_else(Vec::new, |it| unanswered_requests(history, it, has_ended));
+    let unanswered = begun.map_or_default(|it| unanswered_requests(history, it, has_ended));
     if !unanswered.is_empty()
         && let Some(event) = nemesis_events(history, MANUAL_RECOVERY).next()
     {
@@ -246,7 +246,7 @@ fn doubt(history: &History, request: &Request<'_>) -> String {
         _ => "it may have answered another one later",
     };
     let key = history.op_at(request.last).and_then(|op| op.key());
-    let key = key.map(|key| format!(" for key {key}")).unwrap_or_default();
+    let key = key.map_or_default(|key| format!(" for key {key}"));
     format!("{node} did not answer a final request{key}, but {why}")
 }
 
@@ -262,7 +262,7 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
     };
     let had_faults = final_phase::actions(history).next().is_some();
     let error = last_error(history, first);
-    let error = error.map(|error| format!(" Its last error: {error:.200}")).unwrap_or_default();
+    let error = error.map_or_default(|error| format!(" Its last error: {error:.200}"));
     let explanation = format!(
         "{}, {names} did not answer. {} of the final requests failed, the first{} \
          after {} {}.{error}",

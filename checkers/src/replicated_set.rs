@@ -370,7 +370,7 @@ impl Tally {
             self.stable_latencies.push(latency);
             if latency > 0 {
                 *self.fates.entry("stale").or_default() += 1;
-                let key = set.key.map_or_else(String::new, |key| final_phase::key_text(key) + " ");
+                let key = set.key.map_or_default(|key| final_phase::key_text(key) + " ");
                 self.worst.push((latency, format!("{key}{}", element.value)));
             }
         }

@@ -68,8 +68,7 @@ pub fn check(history: &History) -> CheckerReport {
         [] => None,
         never => {
             let error = first_error(history, is_untested);
-            let error =
-                error.map_or_else(String::new, |error| format!("; the first error: {error}"));
+            let error = error.map_or_default(|error| format!("; the first error: {error}"));
             let is_compared = |op: OpView<'_>| op.error_label() == Some("precondition-failed");
             let hint = match by_f.get("cas") {
                 Some(Counts { ok: 0, count: ATTEMPTS_MIN.., .. })

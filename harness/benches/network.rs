@@ -23,7 +23,7 @@ const STARTS: usize = 20;
 
 fn main() {
     if std::env::args().any(|argument| argument == "try-network") {
-        namespace::main().unwrap();
+        assert_eq!(namespace::main().unwrap(), std::process::ExitCode::SUCCESS);
         return;
     }
     namespace::enter().unwrap();

@@ -450,7 +450,7 @@ mod tests {
         let shown = hide_arguments(&given);
         assert_eq!(shown.join(" "), "--password * -v --token=* --token=*".replace('*', MARK));
         assert_eq!(reveal_arguments(&shown), given);
-        assert!(reveal_arguments(&[]).is_empty());
+        std::assert_matches!(reveal_arguments(&[])[..], []);
     }
 
     #[test]

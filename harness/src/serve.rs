@@ -23,11 +23,11 @@ use crate::usage::usage_error;
 use anyhow::{Context, Result};
 use axum::Router;
 use axum::http::{StatusCode, header::CONTENT_TYPE};
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use files::Root;
 use guard::Guard;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use runs::Index;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -137,7 +137,7 @@ async fn blocking(answer: impl FnOnce() -> Result<Response> + Send + 'static) ->
 }
 
 /// Renders a page of this server.
-fn page(title: &str, script: Option<&str>, body: &Markup) -> Response {
+fn page(title: &str, script: Option<&str>, body: &Html) -> Response {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -153,7 +153,7 @@ fn page(title: &str, script: Option<&str>, body: &Markup) -> Response {
             body { (body) }
         }
     };
-    Html(page.into_string()).into_response()
+    axum::response::Html(page.into_string()).into_response()
 }
 
 /// Renders an error page.

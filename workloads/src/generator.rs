@@ -124,7 +124,7 @@ impl Invocation {
 
     /// Returns the name of its key in targets, whose keys are strings: `7` becomes `"7"`.
     pub(crate) fn key_name(&self) -> String {
-        self.key.as_ref().map_or_else(String::new, key_text)
+        self.key.as_ref().map_or_default(key_text)
     }
 }
 

@@ -156,7 +156,7 @@ impl Workload for Log {
             }
             ("subscribe", ..) => log::Request::Subscribe { member: session.client },
             ("assign", _) => {
-                let key = items.first().map(key_text).unwrap_or_default();
+                let key = items.first().map_or_default(key_text);
                 log::Request::Assign { key, from: None }
             }
             ("txn", _) => {
@@ -371,7 +371,7 @@ mod tests {
         else {
             panic!("a transaction is not a single step")
         };
-        assert!(matches!(&steps[..], [Poll { from: 0, .. }, log::Request::Send { .. }]));
+        std::assert_matches!(&steps[..], [Poll { from: 0, .. }, log::Request::Send { .. }]);
         let end = |workload: &mut Log, response| {
             let outcome = Outcome::Answered(api::Response::Log(response));
             workload.learn(3, &outcome);

@@ -214,7 +214,7 @@ fn apply_conventions(draft: &mut Draft, open: &mut Open, is_porcupine: bool) -> 
         open.insert(process, (draft.f.clone(), draft.value.clone()));
         return false;
     }
-    let input = open.remove(&process).map(|it| it.1).unwrap_or_default();
+    let input = open.remove(&process).map_or_default(|it| it.1);
     if draft.kind == EventType::Ok || draft.error.is_some() {
         draft.error.take_if(|error| error.is_null());
     } else if draft.value.as_str() == Some(TIMED_OUT) {

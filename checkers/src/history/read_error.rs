@@ -100,7 +100,7 @@ pub enum ReadErrorKind {
 
 /// Formats the field for a message, if it is known.
 fn in_field(field: Option<&str>) -> String {
-    field.map_or_else(String::new, |field| format!(", field `{field}`"))
+    field.map_or_default(|field| format!(", field `{field}`"))
 }
 
 impl ReadErrorKind {

@@ -45,7 +45,7 @@ pub fn check(history: &History) -> CheckerReport {
             }),
             None => findings.add("no-echo", [op], || {
                 let why = op.complete.and_then(EventView::error);
-                let why = why.map_or_else(String::new, |why| format!(": {why}"));
+                let why = why.map_or_default(|why| format!(": {why}"));
                 format!("{} did not echo {request}{why}.", name(&op))
             }),
         }

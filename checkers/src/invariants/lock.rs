@@ -83,7 +83,7 @@ impl<'a> Section<'a> {
         let [begin, end] = self.span().map(moment);
         let holder = self.acquire.process();
         let successor = self.last.map(|op| op.original_process()).filter(|it| *it != holder);
-        let later = successor.map(|it| format!(" (continued by client {it})")).unwrap_or_default();
+        let later = successor.map_or_default(|it| format!(" (continued by client {it})"));
         format!("client {holder}{later} from {begin} to {end}")
     }
 
@@ -128,7 +128,7 @@ pub fn check(history: &History) -> CheckerReport {
         for at in 1..sections.len() {
             sections[at - 1].is_refused |= sections[at - 1].gave_up > sections[at].acquire.end();
         }
-        let name = || lock.map_or_else(String::new, |lock| format!(" {lock}"));
+        let name = || lock.map_or_default(|lock| format!(" {lock}"));
         let pairs = overlaps(sections.iter().map(|section| section.certain()));
         for [before, section] in pairs.filter(|[before, it]| !it.may_be_late(before)) {
             with_two_holders.insert(lock);

@@ -54,7 +54,7 @@ pub(crate) fn describe(op: &OpView<'_>) -> String {
         None if is_timed => format!(", {begin}, never completed"),
         None => ", never completed".to_owned(),
     };
-    let argument = op.short_result().map_or_else(String::new, |_| format!("{} → ", op.input()));
+    let argument = op.short_result().map_or_default(|_| format!("{} → ", op.input()));
     let value = if op.has_long_receipt() { op.input() } else { main_value(op) };
     format!("{} {argument}{value} (client {}{when})", op.f(), op.original_process())
 }
@@ -84,10 +84,10 @@ pub(crate) fn shortened(text: String, max: usize, mark: &str) -> String {
 
 /// Returns ` of key "k1"`, or nothing if there are no keys.
 pub(crate) fn of_key(key: Option<&Value>) -> String {
-    key.map_or_else(String::new, |key| format!(" of key {key}"))
+    key.map_or_default(|key| format!(" of key {key}"))
 }
 
 /// Returns ` (key "k1")`, or nothing if there are no keys.
 pub(crate) fn on_key(key: Option<&Value>) -> String {
-    key.map_or_else(String::new, |key| format!(" (key {key})"))
+    key.map_or_default(|key| format!(" (key {key})"))
 }

@@ -108,8 +108,7 @@ fn sentence(group: &KeyGroup<'_>, culprit: &OpView<'_>, states: &[Json], placed:
         many => format!("after the {many} operations that can be ordered"),
     };
     let failed = if culprit.outcome == EventType::Fail { "the failure of " } else { "" };
-    let found =
-        refusal(culprit).flatten().map(|it| format!(", which found {it}")).unwrap_or_default();
+    let found = refusal(culprit).flatten().map_or_default(|it| format!(", which found {it}"));
     format!(
         "No order of the operations{} explains {failed}{}{found}: {after}, {state}, and this result is \
          impossible in that state, even after any of the operations that were still open.",

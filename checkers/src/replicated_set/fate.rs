@@ -166,7 +166,7 @@ pub(super) fn explain(set: &Set<'_>, element: &Element<'_>, fate: &ElementFate<'
     let (present, absent) = (list(&fate.present), list(&fate.absent));
     let op = |index: Option<OpIndex>| history.op_at(index?);
     let removed = op(element.sure_remove).and_then(|remove| remove.complete);
-    let removed = removed.map(moment).unwrap_or_default();
+    let removed = removed.map_or_default(moment);
     let added = match op(element.adds.last.or(element.adds.first)) {
         _ if element.is_initial && element.adds.last.is_none() => "It was there at first".into(),
         Some(add) => format!(

@@ -134,7 +134,7 @@ impl<'a> Sessions<'a> {
             return "the initial value".to_owned();
         };
         let write = self.history.op_at(self.steps[session as usize][step as usize].index);
-        write.map_or_else(String::new, |op| op.written().to_string())
+        write.map_or_default(|op| op.written().to_string())
     }
 
     /// Formats a key for explanations.

@@ -280,7 +280,7 @@ fn expect_certain(
         let certain = expect_certain_rows(report, table, options, stop, check)?;
         return Ok(rest.map_or(certain, |it| it.anomalies));
     }
-    Ok(rest.map(|it| it.anomalies).unwrap_or_default())
+    Ok(rest.map_or_default(|it| it.anomalies))
 }
 
 /// Fails if each violation in rows may be due to dirty reads, or to deletes that found no row.

@@ -103,7 +103,7 @@ mod tests {
         let mut interner = Interner::default();
         interner.number(&Value::Int(1 << 40));
         interner.number(&Value::Int(1 << 20));
-        assert!(interner.small.is_empty());
+        std::assert_matches!(interner.small[..], []);
         assert_eq!(interner.number(&Value::Int(1 << 40)), 0);
     }
 }

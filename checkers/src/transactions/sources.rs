@@ -299,7 +299,7 @@ impl Search<'_, '_> {
                 let OpenRead { reader, read, .. } = self.reads[pick.0];
                 let writer = self.writer(*pick);
                 let begin = txn(writer).invoke.filter(|_| writer != INITIAL);
-                let begin = begin.map(|at| format!(" (invoked at event {at})")).unwrap_or_default();
+                let begin = begin.map_or_default(|at| format!(" (invoked at event {at})"));
                 registers.read_from(reader, writer, read.key) + &begin
             };
             let choices = picks.iter().map(choice).collect::<Vec<_>>().join(" and ");

@@ -63,7 +63,7 @@ fn a_long_history_returns_its_events() {
     let events = events(1, 20_000);
     let (written, built) = (text(&events), History::from_events(events.clone()).unwrap());
     for history in [built, jsonl::read(written.as_bytes(), "test").unwrap()] {
-        assert!(text(&history.events().to_vec()) == written);
+        assert_eq!(text(&history.events().to_vec()), written);
         assert_eq!(history.names(), BTreeSet::from(["a", "b"]));
         assert_eq!(
             history.events().keys(),

@@ -17,7 +17,7 @@ fn refuse(bytes: &[u8], format: Format, message: &str) {
 /// Formats each transaction as `process outcome value`.
 fn lines(loaded: &ParsedHistory) -> Vec<String> {
     let describe = |op: quorate_checkers::history::OpView<'_>| {
-        let value = op.complete.map(|event| event.value().to_string()).unwrap_or_default();
+        let value = op.complete.map_or_default(|event| event.value().to_string());
         format!("{} {} {value}", op.process(), op.outcome)
     };
     loaded.history.ops().map(describe).collect()

@@ -102,7 +102,7 @@ fn the_beam_search_decides_where_the_exhaustive_one_does_not() {
     let options = Options { steps: 8_000, ..beam_first() };
     let decide = |options| verdict(&Register { initial: 0 }, &calls, &options);
     assert_eq!(decide(options), Outcome::Linearizable);
-    assert!(matches!(decide(Options { patience: u64::MAX, ..options }), Outcome::Unknown(_)));
+    std::assert_matches!(decide(Options { patience: u64::MAX, ..options }), Outcome::Unknown(_));
 }
 
 #[test]

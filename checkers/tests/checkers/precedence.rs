@@ -125,13 +125,13 @@ fn missing_precedence_is_explained() {
     let write = pair(r#""f":"write","value":1"#, 0);
     let twice = read(&format!("{write}{write}"));
     let error = precedence(&twice, None).unwrap_err();
-    assert!(matches!(error, NoPrecedence::Repeated { .. }), "{error}");
+    std::assert_matches!(error, NoPrecedence::Repeated { .. });
     let cas = read(&pair(r#""f":"cas","value":[1,2]"#, 0));
-    assert!(matches!(precedence(&cas, None), Err(NoPrecedence::Other { .. })));
-    assert!(matches!(
+    std::assert_matches!(precedence(&cas, None), Err(NoPrecedence::Other { .. }));
+    std::assert_matches!(
         precedence(&read(&pair(r#""f":"pop""#, 0)), None),
         Err(NoPrecedence::Malformed(_))
-    ));
+    );
 }
 
 /// Two transactions that each append to the list that the other one read as empty.

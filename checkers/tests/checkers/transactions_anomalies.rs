@@ -586,7 +586,7 @@ fn a_search_that_gives_up_says_that_only_the_rules_were_applied() {
     };
     assert_eq!(stopped_after(u32::MAX).valid, Valid::False);
     let passed: Vec<_> = (0..100).map(stopped_after).filter(|it| it.valid == Valid::True).collect();
-    assert!(!passed.is_empty());
+    assert_ne!(passed, []);
     assert!(passed.into_iter().all(|it| it.why.unwrap().starts_with("valid by Elle's rules")));
 }
 

@@ -130,7 +130,7 @@ impl Comparison {
         if self.has_in_doubt_locks() {
             add("longest in-doubt lock", LONGEST_IN_DOUBT_LOCK, |run| {
                 let longest = run.longest_in_doubt_lock_ms;
-                Some(longest.map_or_else(String::new, |ms| format!("{:.1} s", ms / 1e3)))
+                Some(longest.map_or_default(|ms| format!("{:.1} s", ms / 1e3)))
             });
         }
         add("median latency", "", |run| Some(format!("{:.1} ms", run.outside_faults.p50_ms?)));

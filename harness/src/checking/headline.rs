@@ -75,7 +75,7 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
 /// Returns the sentence, such as `raft-kv violated serializability: write skew (135 times).`
 pub fn sentence(verdict: &Verdict, plan: Option<&Plan>) -> String {
     let target = plan.map_or("This history".to_owned(), title);
-    let bugs = plan.map_or_else(Vec::new, bugs);
+    let bugs = plan.map_or_default(bugs);
     if verdict.valid == Valid::True && !bugs.is_empty() {
         return format!(
             "{target} ran with the bug {}, but no check detected it.",

@@ -130,7 +130,7 @@ fn check(kind: ModelKind, keys: &mut Keys, shared: &Mutex<Shared>) {
     if let Some(name) =
         keys.iter_mut().find_map(|(name, key)| key.is_violated(kind).then_some(name))
     {
-        let place = name.as_ref().map_or_else(String::new, |it| format!(" on key {it}"));
+        let place = name.as_ref().map_or_default(|it| format!(" on key {it}"));
         locked(shared).violation = Some(format!("VIOLATION{place}"));
     }
     locked(shared).has_undecided |= keys.values().any(|key| key.undecided);

@@ -141,7 +141,7 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
             && fails_with_changes(part, written, whole)
     };
     let first = verdict.anomalies.first();
-    let mut evidence = first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default();
+    let mut evidence = first.map_or_default(|anomaly| anomaly.ops.clone());
     if first.is_some_and(|it| is_of_workload(&it)) {
         evidence.extend(sources(history, &evidence));
     }

@@ -102,7 +102,7 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
         "no change succeeded{}, not even in {:.0} s without faults{}",
         since.unwrap_or_default(),
         (end.time().0 - healed.time().0) as f64 / 1e9,
-        error.map(|error| format!(". The last error: {error:.200}")).unwrap_or_default()
+        error.map_or_default(|error| format!(". The last error: {error:.200}"))
     ))
 }
 

@@ -42,7 +42,7 @@ fn name<'a>(op: &OpView<'_>, anomaly: &'a Anomaly) -> Option<&'a str> {
 fn transaction(op: &OpView<'_>, name: Option<&str>) -> Option<Vec<String>> {
     let value = op.output().filter(|value| !value.is_null()).unwrap_or(op.input());
     let steps = value.as_list().filter(|steps| steps.len() <= STATEMENTS_MAX)?;
-    let name = name.map_or_else(String::new, |name| format!("{}, ", text::label(name)));
+    let name = name.map_or_default(|name| format!("{}, ", text::label(name)));
     let begin = text::moment(op.invoke.time().0);
     let mut lines = vec![format!("-- {name}client {}, at {begin}", op.process()), "begin;".into()];
     for step in steps {

@@ -198,7 +198,7 @@ fn draw(history: &History, request: &Request, verdict: &Verdict) -> Result<Strin
     ensure!(!has_rows, usage_error("--dot does not support reads that return lists of rows"));
     let assumed = checking::as_checked(history, request, verdict);
     let (history, claims) = (assumed.as_ref().unwrap_or(history), &request.claims);
-    let keys = claims.transactions.as_ref().map(|it| it.keys).unwrap_or_default();
+    let keys = claims.transactions.as_ref().map_or_default(|it| it.keys);
     let limits = Deadlines::certain(history, claims.variant, claims.clients);
     dot::of_history(history, keys, limits.as_ref(), verdict)
 }

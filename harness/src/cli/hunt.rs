@@ -238,7 +238,7 @@ fn check(args: &Args, fixed: &FixedParameters) -> Result<()> {
 }
 
 fn so_far(tally: &Tally, runs: Option<u64>, begun: Instant) -> String {
-    let of = runs.map_or_else(String::new, |runs| format!(" of {runs}"));
+    let of = runs.map_or_default(|runs| format!(" of {runs}"));
     let (seconds, failed) = (begun.elapsed().as_secs_f64(), tally.failures.len());
     let speed = tally.virtual_ns as f64 / 1e9 / seconds.max(1e-3);
     format!("{}{of} runs in {seconds:.0} s, {failed} failed, {speed:.0}x real time", tally.runs)

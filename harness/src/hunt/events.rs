@@ -62,7 +62,7 @@ pub fn of_plan(plan: &Plan) -> Result<String> {
         out += "(the run is long, so its first part shows only clients and faults)\n\n";
     }
     for Line { time, text, message } in lines {
-        let route = message.map_or_else(String::new, |Route { from, to }| {
+        let route = message.map_or_default(|Route { from, to }| {
             format!("  {} -> {}  ", text::join(from, " "), text::join(to, " "))
         });
         let _ = writeln!(out, "{:>11.3} ms  {route}{text}", time as f64 / 1e6);
@@ -134,8 +134,8 @@ pub(crate) fn announces_fault(event: EventView<'_>) -> bool {
 /// Describes an event of the history.
 fn describe_event(event: EventView<'_>, is_in_anomaly: bool) -> String {
     let mark = if is_in_anomaly { "   <--" } else { "" };
-    let key = event.key().map_or_else(String::new, |key| format!(" {key}"));
-    let error = event.error().map_or_else(String::new, |error| format!(" {error}"));
+    let key = event.key().map_or_default(|key| format!(" {key}"));
+    let error = event.error().map_or_default(|error| format!(" {error}"));
     let node = event.node().unwrap_or("?");
     let what = format!("{}{key} {}", event.f(), event.value());
     match (event.process(), event.kind()) {
@@ -163,7 +163,7 @@ fn from_trace<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Line> {
     let mut lines = Vec::new();
     for entry in entries {
         let Some(node) = entry.node else { continue };
-        let text = entry.text.as_deref().map(readable).unwrap_or_default();
+        let text = entry.text.as_deref().map_or_default(readable);
         let event = match entry.kind {
             EventKind::Boot => {
                 let records = text::count_plain(entry.number as usize, "record");

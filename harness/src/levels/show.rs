@@ -3,7 +3,7 @@
 use super::{Cell, Level, ScriptResult, StatementResult, StressResult, Table};
 use crate::report::{document, parts};
 use crate::text;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::fmt::Write;
 
 const STYLE: &str = include_str!("../../assets/compare.css");
@@ -161,7 +161,7 @@ pub fn page(table: &Table) -> String {
     document::render(&title, version, STYLE, None, &body)
 }
 
-fn verdict(cell: &Cell) -> Markup {
+fn verdict(cell: &Cell) -> Html {
     html! {
         @match mark(cell) {
             "-" => { (prevented_by(cell)) }
@@ -171,7 +171,7 @@ fn verdict(cell: &Cell) -> Markup {
     }
 }
 
-fn transcript(script_result: &ScriptResult) -> Markup {
+fn transcript(script_result: &ScriptResult) -> Html {
     html! {
         p { (script_result.about) }
         (parts::table(&["transaction", "statement", "answer"], &html! {

@@ -220,8 +220,7 @@ fn unknown(argument: &str) -> String {
         );
     }
     let unknown = UnknownName::new("target", argument, names.iter().chain(&real).copied());
-    let near =
-        unknown.nearest().map_or_else(String::new, |near| format!(" Did you mean `{near}`?"));
+    let near = unknown.nearest().map_or_default(|near| format!(" Did you mean `{near}`?"));
     format!(
         "unknown target `{argument}`.{near} A target is\n  a bundled database:   {}\n  a real database:      {}\n  your own database:    a target file, such as ./mystore.toml (`quorate new mystore.toml` creates one)\n  a running server:     its URL, such as redis://localhost:6379\n  a cluster elsewhere:  ssh:h1,h2,h3, compose.yaml or k8s:NAMESPACE/STATEFULSET",
         names.join(", "),

@@ -9,7 +9,7 @@ use super::{
 use crate::checking::{headline, statements};
 use crate::plan::nemesis::windows::Window;
 use crate::run::results::file::VERDICT;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::{EventView, History, OpView};
 use quorate_checkers::invariants::feed::Feed;
 use quorate_checkers::verdict::{Anomaly, Verdict};
@@ -32,7 +32,7 @@ pub(super) fn section(
     windows: &[Window],
     sagas: Option<&Sagas<'_>>,
     feeds: &[Feed<'_>],
-) -> Markup {
+) -> Html {
     let anomalies = &sources.verdict.anomalies;
     let numbered: Vec<(usize, &Anomaly)> = anomalies.iter().enumerate().collect();
     html! {
@@ -81,8 +81,8 @@ fn card(
     windows: &[Window],
     sagas: Option<&Sagas<'_>>,
     (at, anomaly): (usize, &Anomaly),
-    path: &Markup,
-) -> Markup {
+    path: &Html,
+) -> Html {
     let order = anomaly.evidence.order.as_ref().map(|saga| saga.order.as_str());
     let (shown, marks) = ops::around(sources.history, &anomaly.ops);
     let extent = ops::extent(&shown, &marks);
@@ -153,7 +153,7 @@ fn circumstances(
     shown: &[OpView<'_>],
     marks: &[EventView<'_>],
     windows: &[Window],
-) -> Markup {
+) -> Html {
     let times = shown.iter().flat_map(|op| [Some(op.invoke), op.complete]).flatten();
     let times = times.chain(marks.iter().copied()).map(|event| event.time().0);
     let (Some(begin), Some(end)) = (times.clone().min(), times.max()) else { return html! {} };
@@ -185,7 +185,7 @@ fn distinct(names: impl Iterator<Item = String>) -> String {
     if more > 0 { format!("{list} and {more} more") } else { list }
 }
 
-fn listing(history: &History, shown: &[OpView<'_>]) -> Markup {
+fn listing(history: &History, shown: &[OpView<'_>]) -> Html {
     let columns = ["index", "client", "operation", "key", "node", "outcome", "from", "took"];
     let rows = html! { @for op in shown.iter().take(LISTED_MAX) { (row(history, op)) } };
     html! {
@@ -201,7 +201,7 @@ fn listing(history: &History, shown: &[OpView<'_>]) -> Markup {
     }
 }
 
-fn row(history: &History, op: &OpView<'_>) -> Markup {
+fn row(history: &History, op: &OpView<'_>) -> Html {
     let index = op.invoke.index;
     let took =
         ops::latency(op).filter(|_| history.has_times()).map_or_else(|| "—".into(), text::span);
@@ -210,8 +210,8 @@ fn row(history: &History, op: &OpView<'_>) -> Markup {
             td { a href={ "#op=" (index) } { (index) } }
             td { (op.process()) }
             td.code { (ops::label(op)) }
-            td.code { (op.key().map_or_else(String::new, |key| text::label(&text::plain(key)))) }
-            td { (op.invoke.node().map_or_else(String::new, text::label)) }
+            td.code { (op.key().map_or_default(|key| text::label(&text::plain(key)))) }
+            td { (op.invoke.node().map_or_default(text::label)) }
             td { i class={ "swatch " (op.outcome.name()) } {} (op.outcome.name()) }
             td { (ops::moment(history, ops::start(op))) }
             td { (took) }

@@ -10,7 +10,7 @@ use super::{ops, text};
 use crate::plan::nemesis::windows::{Window, during, inactivity};
 use crate::run::messages::{Fate, Message};
 use crate::why::explanation::Cause;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::{OpView, Process};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +42,7 @@ pub(super) struct Scene<'a> {
     pub(super) kinds: Hues<'a>,
 }
 
-pub(super) fn drawing(scene: &Scene<'_>) -> Markup {
+pub(super) fn drawing(scene: &Scene<'_>) -> Html {
     let nodes_top = TOP + clients(&scene.ops).len() as f64 * LANE + 26.0;
     let y = |node: &str| {
         let place = scene.nodes.iter().position(|name| name == node)?;
@@ -76,7 +76,7 @@ pub(super) fn drawing(scene: &Scene<'_>) -> Markup {
 }
 
 /// Draws the faults that leave nodes running, such as partitions, behind everything else.
-fn bands(scene: &Scene<'_>, bottom: f64) -> Markup {
+fn bands(scene: &Scene<'_>, bottom: f64) -> Html {
     let (first, last) = scene.time.extent();
     let shown = during(scene.windows, first, last).into_iter();
     html! {
@@ -91,7 +91,7 @@ fn bands(scene: &Scene<'_>, bottom: f64) -> Markup {
 }
 
 /// Labels the beginning and the length of a stretch of time.
-fn ticks(stretch: &Stretch, bottom: f64) -> Markup {
+fn ticks(stretch: &Stretch, bottom: f64) -> Html {
     let wide = stretch.to - stretch.x > 190.0;
     let length = text::span(stretch.end - stretch.begin);
     html! {
@@ -109,7 +109,7 @@ fn ticks(stretch: &Stretch, bottom: f64) -> Markup {
 
 /// Draws a node's line: thick and coloured by its role, or interrupted while it is down or
 /// paused.
-fn line(scene: &Scene<'_>, node: &str, y: f64) -> Markup {
+fn line(scene: &Scene<'_>, node: &str, y: f64) -> Html {
     let gaps = scene.inactive.get(node).map_or(&[][..], Vec::as_slice);
     let (first, last) = scene.time.extent();
     let absent = |at: u64| gaps.iter().find(|g| g.begin <= at && g.end.is_none_or(|end| end > at));
@@ -156,7 +156,7 @@ fn line(scene: &Scene<'_>, node: &str, y: f64) -> Markup {
     }
 }
 
-fn cross(x: f64, y: f64) -> Markup {
+fn cross(x: f64, y: f64) -> Html {
     let (a, b) = (4.5, -4.5);
     html! {
         path.cross d={ "M" (n(x + a)) " " (n(y + a)) "L" (n(x + b)) " " (n(y + b)) "M" (n(x + a)) " " (n(y + b)) "L" (n(x + b)) " " (n(y + a)) } {}
@@ -169,7 +169,7 @@ fn arrow(
     message: &Message,
     (from, to): (f64, f64),
     taken: &mut Vec<(f64, f64, f64)>,
-) -> Markup {
+) -> Html {
     let arrives = message.fate == Fate::Delivered;
     let x = scene.time.x(message.sent);
     let end = (scene.time.x(message.end()), to);
@@ -240,7 +240,7 @@ fn clients(ops: &[OpView<'_>]) -> Vec<Process> {
 }
 
 /// Draws the clients' operations from `TOP` downwards.
-fn lanes(scene: &Scene<'_>) -> Markup {
+fn lanes(scene: &Scene<'_>) -> Html {
     let clients = clients(&scene.ops);
     let right = scene.time.right();
     html! {

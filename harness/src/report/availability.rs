@@ -11,7 +11,7 @@ use super::{ops, parts, text};
 use crate::checking::histogram::Histogram;
 use crate::checking::share::is_answered;
 use crate::plan::nemesis::windows::Window;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::{EventType, History, OpIndex};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ struct Lane {
 }
 
 /// Draws the plot below a summary.
-pub(super) fn figure(history: &History, windows: &[Window], end: u64) -> Markup {
+pub(super) fn figure(history: &History, windows: &[Window], end: u64) -> Html {
     let lanes = lanes(history, end);
     let frame = Frame { top: 4.0, height: lanes.len() as f64 * LANE, begin: 0, end };
     let body = html! {
@@ -68,7 +68,7 @@ fn sentence(all: &Lane) -> String {
     format!("No answer was recognized in {periods}, {total} in total, the longest {longest}.")
 }
 
-fn drawing(frame: &Frame, lane: &Lane, y: f64) -> Markup {
+fn drawing(frame: &Frame, lane: &Lane, y: f64) -> Html {
     let mut gaps = lane.gaps.clone();
     gaps.sort_by_key(|(begin, end)| Reverse(end - begin));
     html! {

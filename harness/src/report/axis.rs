@@ -6,7 +6,7 @@
 
 use super::text;
 use crate::plan::nemesis::windows::{self, Window};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The space for the labels of the time axis.
 const BOTTOM: f64 = 24.0;
@@ -57,14 +57,14 @@ impl Frame {
         title: &str,
         windows: &[Window],
         levels: &[Level],
-        body: &Markup,
-    ) -> Markup {
+        body: &Html,
+    ) -> Html {
         let all = html! { (self.bands(windows)) (grid(levels)) (self.times()) (body) };
         plot(self, title, &all)
     }
 
     /// Draws active faults as bands in the background.
-    pub(super) fn bands(&self, windows: &[Window]) -> Markup {
+    pub(super) fn bands(&self, windows: &[Window]) -> Html {
         let active = windows::during(windows, self.begin, self.end);
         html! {
             @for window in active.iter().filter(|_| active.len() <= BANDS_MAX) {
@@ -77,12 +77,12 @@ impl Frame {
     }
 
     /// Draws labelled lines at round times.
-    pub(super) fn times(&self) -> Markup {
+    pub(super) fn times(&self) -> Html {
         self.ticks(tick_label)
     }
 
     /// Draws lines at round places. `label` gets each place, and the step between them.
-    pub(super) fn ticks(&self, label: impl Fn(u64, u64) -> String) -> Markup {
+    pub(super) fn ticks(&self, label: impl Fn(u64, u64) -> String) -> Html {
         let step = round_step(self.end.saturating_sub(self.begin), 8);
         let ticks = (self.begin.div_ceil(step)..=self.end / step).map(|k| k * step);
         html! {
@@ -103,7 +103,7 @@ impl Frame {
 pub(super) type Level = (f64, String);
 
 /// Draws labelled horizontal lines.
-pub(super) fn grid(levels: &[Level]) -> Markup {
+pub(super) fn grid(levels: &[Level]) -> Html {
     html! {
         @if !levels.is_empty() {
             g.grid aria-hidden="true" {
@@ -117,17 +117,17 @@ pub(super) fn grid(levels: &[Level]) -> Markup {
 }
 
 /// Draws the name of a lane to the left of it.
-pub(super) fn lane(y: f64, name: &str) -> Markup {
+pub(super) fn lane(y: f64, name: &str) -> Html {
     html! { text.lane dx="-8" y=(n(y)) text-anchor="end" { (text::cut(&text::visible(name), 16)) } }
 }
 
 /// Draws a title above a panel.
-pub(super) fn heading(frame: &Frame, title: &str) -> Markup {
+pub(super) fn heading(frame: &Frame, title: &str) -> Html {
     html! { text.heading y=(n(frame.top - 6.0)) { (title) } }
 }
 
 /// Wraps paths whose horizontal coordinates run from 0 to 100.
-pub(super) fn stretched(frame: &Frame, paths: &Markup) -> Markup {
+pub(super) fn stretched(frame: &Frame, paths: &Html) -> Html {
     let height = n(frame.bottom());
     html! {
         svg viewBox={ "0 0 100 " (height) } width="100%" height=(height) preserveAspectRatio="none" {
@@ -137,7 +137,7 @@ pub(super) fn stretched(frame: &Frame, paths: &Markup) -> Markup {
 }
 
 /// Wraps the content of a plot in an SVG element, which ends below its `last` frame.
-pub(super) fn plot(last: &Frame, title: &str, body: &Markup) -> Markup {
+pub(super) fn plot(last: &Frame, title: &str, body: &Html) -> Html {
     html! { svg.plot height=(n(last.bottom() + BOTTOM)) role="img" aria-label=(title) { (body) } }
 }
 
@@ -171,7 +171,7 @@ fn tick_label(ns: u64, step: u64) -> String {
 }
 
 /// Draws the head of an arrow from the first point to the second.
-pub(super) fn head((x1, y1): (f64, f64), (x2, y2): (f64, f64)) -> Markup {
+pub(super) fn head((x1, y1): (f64, f64), (x2, y2): (f64, f64)) -> Html {
     let length = (x2 - x1).hypot(y2 - y1).max(1e-6);
     let (dx, dy) = ((x2 - x1) / length * HEAD, (y2 - y1) / length * HEAD);
     let (back_x, back_y) = (x2 - dx, y2 - dy);

@@ -5,10 +5,10 @@ use super::axis::{self, Frame, n, percent};
 use super::{Sources, lamport, parts, text};
 use crate::plan::nemesis::windows::Window;
 use crate::why::explanation::{Explanation, Jump, Point};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders the section. A simulated run that has not been explained yet gets the command for that.
-pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
+pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Html {
     let is_simulated = sources.plan.is_some_and(|plan| !plan.is_exercise() && plan.is_simulated());
     html! {
         @if is_simulated && !sources.verdict.anomalies.is_empty() {
@@ -24,7 +24,7 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
     }
 }
 
-fn causes(sources: &Sources<'_>, windows: &[Window], explanation: &Explanation) -> Markup {
+fn causes(sources: &Sources<'_>, windows: &[Window], explanation: &Explanation) -> Html {
     let needed = html! {
         @for (cause, fall) in explanation.needed() {
             @let cells = [text::moment(cause.at_ns), text::visible(&cause.text), fall];
@@ -54,13 +54,13 @@ fn causes(sources: &Sources<'_>, windows: &[Window], explanation: &Explanation) 
         }
         h3 { "Without one fault or message" }
         p { (explanation.describe_omissions()) }
-        @if !needed.0.is_empty() {
+        @if explanation.needed().next().is_some() {
             div.scroll { (parts::table(&["time", "omitted", "likelihood with other timing"], &needed)) }
         }
     }
 }
 
-fn plot(explanation: &Explanation, windows: &[Window]) -> Markup {
+fn plot(explanation: &Explanation, windows: &[Window]) -> Html {
     let frame = Frame { top: 22.0, height: 130.0, begin: 0, end: explanation.at_ns };
     let height = |share: f64| frame.bottom() - share.min(1.0) * frame.height;
     let y = |it: &Point| height(f64::from(it.violations) / f64::from(explanation.seeds.max(1)));

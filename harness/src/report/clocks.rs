@@ -8,7 +8,7 @@ use super::axis::{self, Frame, n, percent};
 use super::parts::Hues;
 use super::{Sources, text};
 use crate::plan::nemesis::windows::{self, FaultEvent, Window};
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::EventView;
 use quorate_targets::clock_fault::ClockFault;
 use serde_json::Value as Json;
@@ -71,7 +71,7 @@ impl Piece {
 }
 
 /// Draws the plot; returns nothing if no clock was wrong.
-pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Markup {
+pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Html {
     let pieces = pieces(sources, end);
     if pieces.is_empty() {
         return html! {};
@@ -89,7 +89,7 @@ pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Mar
     }
 }
 
-fn plot(pieces: &[Piece], nodes: &Hues<'_>, windows: &[Window], end: u64) -> Markup {
+fn plot(pieces: &[Piece], nodes: &Hues<'_>, windows: &[Window], end: u64) -> Html {
     let frame = Frame { top: 8.0, height: 170.0, begin: 0, end };
     let all = || pieces.iter().flat_map(Piece::extremes);
     let decades = |offset: Option<i64>| offset.map_or(0.0, |offset| scaled(offset).abs().ceil());
@@ -109,7 +109,7 @@ fn plot(pieces: &[Piece], nodes: &Hues<'_>, windows: &[Window], end: u64) -> Mar
     frame.plot("How far each node's clock was ahead, over time", &shades, &levels, &lines)
 }
 
-fn drawn(frame: &Frame, piece: &Piece, y: &impl Fn(i64) -> f64) -> Markup {
+fn drawn(frame: &Frame, piece: &Piece, y: &impl Fn(i64) -> f64) -> Html {
     let (x, to) = (frame.x(piece.begin), frame.x(piece.end));
     let zero = y(0);
     let mut path = format!("M{} {}", n(x), n(zero));
@@ -144,7 +144,7 @@ fn drawn(frame: &Frame, piece: &Piece, y: &impl Fn(i64) -> f64) -> Markup {
 }
 
 /// Draws a clock that strobes too fast for single lines, as a band between two heights.
-fn swing((x, to): (f64, f64), one: f64, other: f64) -> Markup {
+fn swing((x, to): (f64, f64), one: f64, other: f64) -> Html {
     html! {
         rect.swing x=(percent(x)) y=(n(one.min(other))) width=(percent((to - x).max(0.15)))
             height=(n((one - other).abs().max(1.0))) {}

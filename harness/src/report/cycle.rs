@@ -6,7 +6,7 @@
 use super::axis::{head, n};
 use super::ops::{self, LINE_CHARACTERS, StepRole, mop, short_key};
 use super::text;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::evidence::{Cycle, Step};
 use quorate_checkers::history::{History, OpIndex, OpView};
 use quorate_checkers::value::Value;
@@ -48,7 +48,7 @@ impl Member<'_> {
 }
 
 /// Renders the cycle; returns nothing if the anomaly has none.
-pub(super) fn view(history: &History, anomaly: &Anomaly) -> Markup {
+pub(super) fn view(history: &History, anomaly: &Anomaly) -> Html {
     let Some((mut members, edges)) = read(history, anomaly) else { return html! {} };
     let height = place(&mut members);
     html! {
@@ -75,7 +75,7 @@ pub(super) fn view(history: &History, anomaly: &Anomaly) -> Markup {
     }
 }
 
-fn link(member: &Member<'_>) -> Markup {
+fn link(member: &Member<'_>) -> Html {
     let Some(op) = member.op else { return html! { b { (member.name) } } };
     html! { a href={ "#op=" (op.invoke.index) } { (member.name) } }
 }
@@ -109,7 +109,7 @@ fn read<'a>(history: &'a History, anomaly: &'a Anomaly) -> Option<(Vec<Member<'a
         let begins = outward.a_mop.map(|at| StepRole { at, seen: None, missing });
         let ends = inward.b_mop.map(|at| StepRole { at, seen, missing: None });
         let roles: Vec<StepRole<'_>> = begins.into_iter().chain(ends).collect();
-        let lines = op.map_or_else(Vec::new, |op| lines(&op, &roles));
+        let lines = op.map_or_default(|op| lines(&op, &roles));
         Member { name, op, lines, x: 0.0, y: 0.0 }
     });
     Some((members.collect(), steps))
@@ -163,7 +163,7 @@ fn width(boxes: usize) -> f64 {
     if boxes <= 2 { PAIR_WIDTH } else { WIDTH }
 }
 
-fn drawing(members: &[Member<'_>], edges: &[Step], height: f64) -> Markup {
+fn drawing(members: &[Member<'_>], edges: &[Step], height: f64) -> Html {
     let width = width(members.len());
     html! {
         svg.graph viewBox={ "0 0 " (width) " " (n(height)) } width=(width) height=(n(height)) role="group" aria-label="Transactions and the edges between them" {
@@ -176,9 +176,9 @@ fn drawing(members: &[Member<'_>], edges: &[Step], height: f64) -> Markup {
     }
 }
 
-fn node(member: &Member<'_>) -> Markup {
+fn node(member: &Member<'_>) -> Html {
     let (x, y) = (member.x - BOX / 2.0, member.y - member.height() / 2.0);
-    let process = member.op.map_or_else(String::new, |op| format!("client {}", op.process()));
+    let process = member.op.map_or_default(|op| format!("client {}", op.process()));
     let inner = html! {
         rect.txn x=(n(x)) y=(n(y)) width=(BOX) height=(n(member.height())) rx="4" {}
         text.txn-name x=(n(x + 10.0)) y=(n(y + 18.0)) { (member.name) }
@@ -194,7 +194,7 @@ fn node(member: &Member<'_>) -> Markup {
 
 /// Draws a curved arrow from one box to another, with its kind and key. The full explanation
 /// appears on hover or focus.
-fn arrow(from: &Member<'_>, to: &Member<'_>, edge: &Step, count: usize, height: f64) -> Markup {
+fn arrow(from: &Member<'_>, to: &Member<'_>, edge: &Step, count: usize, height: f64) -> Html {
     let (mx, my) = (f64::midpoint(from.x, to.x), f64::midpoint(from.y, to.y));
     let (dx, dy) = (to.x - from.x, to.y - from.y);
     let length = dx.hypot(dy).max(1.0);
@@ -207,7 +207,7 @@ fn arrow(from: &Member<'_>, to: &Member<'_>, edge: &Step, count: usize, height: 
     let end = edge_of_box(to, control);
     let class = format!("edge why-{}", class_and_words(&edge.kind).0);
     let key = edge.key.clone().map(|key| text::visible(&text::plain(&key.into())));
-    let on = key.map_or_else(String::new, |key| format!(" {}", text::cut_middle(&key, 12)));
+    let on = key.map_or_default(|key| format!(" {}", text::cut_middle(&key, 12)));
     let point = |(x, y)| format!("{} {}", n(x), n(y));
     let curve = format!("M{}Q{} {}", point(begin), point(control), point(end));
     let label = (mx + sx * bow * 0.62, my + sy * bow * 0.62 + 4.0);

@@ -38,7 +38,7 @@ pub fn of_history(
         let partition = history.by_key();
         for (number, group) in partition.groups().enumerate() {
             let precedence = Precedence::of(&group, deadlines).map_err(|error| {
-                let key = group.key.map_or_else(String::new, |key| format!("key {key}: "));
+                let key = group.key.map_or_default(|key| format!("key {key}: "));
                 usage_error(format!(
                     "--dot supports only transactions, and reads and writes of registers; {key}{error}"
                 ))
@@ -90,7 +90,7 @@ fn transactions(
         if is_order(arc.kind) && !is_red {
             continue;
         }
-        let key = arc.key.as_ref().map_or_else(String::new, |key| format!(" {}", plain(key)));
+        let key = arc.key.as_ref().map_or_default(|key| format!(" {}", plain(key)));
         let label = quoted(&[format!("{}{key}", arc.kind.name())]);
         let color = if is_red { red } else { "" };
         let _ = writeln!(out, "  t{from} -> t{to} [label={label}{color}];");

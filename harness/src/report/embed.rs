@@ -5,25 +5,25 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::DeflateEncoder;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::io::Write;
 
 /// Embeds a value as JSON, in the form of [`bytes`].
-pub(super) fn json(id: &str, value: &impl Serialize) -> Markup {
+pub(super) fn json(id: &str, value: &impl Serialize) -> Html {
     // The embedded types consist of maps, lists, strings and numbers, which always have a JSON
     // form.
     bytes(id, &serde_json::to_vec(value).unwrap_or_default())
 }
 
 /// Embeds bytes in a data block that scripts find by its id, deflated and in base64.
-pub(super) fn bytes(id: &str, bytes: &[u8]) -> Markup {
+pub(super) fn bytes(id: &str, bytes: &[u8]) -> Html {
     // Ten times as fast as the default level, and only a tenth larger.
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
     // Writing to memory cannot fail. If it did, the page would just have no timeline.
     let packed = encoder.write_all(bytes).and_then(|()| encoder.finish()).unwrap_or_default();
-    html! { script id=(id) type="text/plain" { (PreEscaped(STANDARD.encode(packed))) } }
+    html! { script id=(id) type="text/plain" { (STANDARD.encode(packed)) } }
 }
 
 /// Returns the source expression with which a content security policy allows exactly this inline

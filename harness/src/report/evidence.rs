@@ -2,7 +2,7 @@
 //! as JSON.
 
 use super::{ops, parts, text};
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::evidence::{Alternative, LinearizedOperation, Operation};
 use quorate_checkers::history::{History, OpIndex, OpView};
 use quorate_checkers::verdict::Anomaly;
@@ -93,7 +93,7 @@ pub(super) fn neighbours<'a>(
 }
 
 /// Shows all the evidence of the checker.
-pub(super) fn whole(anomaly: &Anomaly) -> Markup {
+pub(super) fn whole(anomaly: &Anomaly) -> Html {
     // Convert to a value first, which sorts the names.
     let json = serde_json::to_value(&anomaly.evidence).unwrap_or_default();
     if json.as_object().is_none_or(serde_json::Map::is_empty) {
@@ -108,7 +108,7 @@ pub(super) fn whole(anomaly: &Anomaly) -> Markup {
 }
 
 /// Shows the longest valid order step by step, and why it ends, if the evidence contains it.
-pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
+pub(super) fn order(history: &History, anomaly: &Anomaly) -> Html {
     let Some(dead_end) = &anomaly.evidence.longest_prefix else { return html! {} };
     let (earlier, steps) = (dead_end.linearized_earlier, &dead_end.linearized);
     let total = earlier + steps.len();
@@ -140,7 +140,7 @@ pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
 }
 
 /// Renders a step with its number and the state after it, or else the operation that cannot follow.
-fn step_row(history: &History, operation: &Operation, step: Option<(usize, &Json)>) -> Markup {
+fn step_row(history: &History, operation: &Operation, step: Option<(usize, &Json)>) -> Html {
     let index = operation.index;
     let (start, end) = times(history, operation);
     let class = if step.is_some() { "" } else { "wrong" };
@@ -175,7 +175,7 @@ fn describe(history: &History, operation: &Operation) -> String {
     op.map_or_else(|| text::label(&operation.f), |op| ops::label(&op))
 }
 
-fn alternatives(history: &History, alternatives: &[Alternative]) -> Markup {
+fn alternatives(history: &History, alternatives: &[Alternative]) -> Html {
     html! {
         @if !alternatives.is_empty() {
             h4 { "Why the order ends here" }
@@ -192,7 +192,7 @@ fn alternatives(history: &History, alternatives: &[Alternative]) -> Markup {
     }
 }
 
-fn open_operations(history: &History, title: &str, operations: &[Operation]) -> Markup {
+fn open_operations(history: &History, title: &str, operations: &[Operation]) -> Html {
     const MOST: usize = 12;
     html! {
         @if !operations.is_empty() {

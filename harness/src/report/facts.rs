@@ -8,13 +8,13 @@ use crate::plan::Plan;
 use crate::plan::duration;
 use crate::run::results::file;
 use crate::terminal::summary;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::EventType;
 use quorate_checkers::verdict::{CheckerReport, Valid};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-pub(super) fn section(sources: &Sources<'_>) -> Markup {
+pub(super) fn section(sources: &Sources<'_>) -> Html {
     html! {
         section id="facts" aria-labelledby="facts-title" {
             h2 id="facts-title" { "Facts" }
@@ -39,11 +39,11 @@ pub(super) fn section(sources: &Sources<'_>) -> Markup {
     }
 }
 
-fn word(valid: Valid) -> Markup {
+fn word(valid: Valid) -> Html {
     html! { span class={ "tag " (text::verdict(valid)) } { (text::verdict(valid)) } }
 }
 
-fn checkers(sources: &Sources<'_>) -> Markup {
+fn checkers(sources: &Sources<'_>) -> Html {
     html! {
         div.scroll {
             (parts::table(&["checker", "verdict", "decided by", "why", "details"], &html! {
@@ -85,7 +85,7 @@ fn details(report: &CheckerReport) -> String {
 }
 
 /// Shows for each kind of operation the number of each outcome, and the latency if successful.
-fn operations(sources: &Sources<'_>) -> Markup {
+fn operations(sources: &Sources<'_>) -> Html {
     let mut by_f: BTreeMap<&str, ([usize; 3], Histogram)> = BTreeMap::new();
     for op in sources.history.ops() {
         let (counts, spans) = by_f.entry(op.f().as_str()).or_default();
@@ -113,7 +113,7 @@ fn operations(sources: &Sources<'_>) -> Markup {
     }
 }
 
-fn plan(plan: &Plan) -> Markup {
+fn plan(plan: &Plan) -> Html {
     let rate = if plan.rate > 0.0 { format!("{}/s", plan.rate) } else { "unlimited".into() };
     let options = plan.target_options.iter().chain(&plan.workload_options);
     let options: Vec<String> = options.map(|(key, value)| format!("{key}={value}")).collect();
@@ -141,7 +141,7 @@ fn plan(plan: &Plan) -> Markup {
     }
 }
 
-fn files(sources: &Sources<'_>) -> Markup {
+fn files(sources: &Sources<'_>) -> Html {
     html! {
         ul.files {
             li { a href=(file::HISTORY) { (file::HISTORY) } " every event, one per line" }

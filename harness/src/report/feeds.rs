@@ -4,7 +4,7 @@
 use super::axis::{self, Frame};
 use super::{ops, parts, text};
 use crate::plan::nemesis::windows::Window;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::checker;
 use quorate_checkers::history::{History, OpView};
 use quorate_checkers::invariants::feed::{Feed, Poll};
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 pub(super) const MISSED_MAX: usize = 5;
 
 /// Plots the longest lag in each slice of time; returns nothing if nobody read a view.
-pub(super) fn lag(feeds: &[Feed<'_>], windows: &[Window], end: u64) -> Markup {
+pub(super) fn lag(feeds: &[Feed<'_>], windows: &[Window], end: u64) -> Html {
     let frame = Frame { top: 18.0, height: 96.0, begin: 0, end };
     let mut slices: BTreeMap<u32, u64> = BTreeMap::new();
     for (view, lag) in feeds.iter().flat_map(|feed| feed.views.iter().zip(feed.lags())) {
@@ -44,7 +44,7 @@ pub(super) fn path(
     feeds: &[Feed<'_>],
     anomaly: &Anomaly,
     windows: &[Window],
-) -> Option<Markup> {
+) -> Option<Html> {
     let subject = anomaly.evidence.subject.clone().filter(|_| anomaly.kind != "unexpected");
     let (key, event) = subject.filter(|_| anomaly.checker == checker::FEED.name)?;
     let (key, event) = (Value::from(key), event.as_i64()?);

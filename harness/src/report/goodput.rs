@@ -5,7 +5,7 @@ use super::axis::{self, Frame, n};
 use super::parts::{fault_key, key};
 use super::rate::{levels, round_up};
 use crate::plan::nemesis::windows::{self, Window};
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::final_phase::nemesis_events;
 use quorate_checkers::history::{EventView, History};
 use quorate_checkers::metastable::{self, WORK};
@@ -90,7 +90,7 @@ impl Curves {
 
     /// Renders the plot with a caption. Its scale reaches at least the rate `highest`, and its time
     /// axis ends at `end`.
-    pub(crate) fn figure(&self, caption: &str, highest: f64, end: u64) -> Markup {
+    pub(crate) fn figure(&self, caption: &str, highest: f64, end: u64) -> Html {
         let (frame, top) = (Frame { top: 8.0, height: 220.0, begin: 0, end }, round_up(highest));
         let y = |rate: f64| frame.bottom() - rate / top * frame.height;
         let path = |at: usize| {

@@ -3,11 +3,11 @@
 use super::{Sources, ops, text};
 use crate::checking::headline;
 use crate::plan::nemesis::windows::{self, Window};
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::stats::{self, Counts};
 
 /// Renders the top of the page.
-pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
+pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Html {
     let (plan, verdict) = (sources.plan, sources.verdict);
     let class = text::verdict(verdict.valid);
     let word = class[..1].to_uppercase() + &class[1..];
@@ -42,7 +42,7 @@ pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
 }
 
 /// Shows the number of operations by outcome, the duration, and the number of faults by kind.
-fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
+fn counts(sources: &Sources<'_>, windows: &[Window]) -> Html {
     let (Counts { count, ok, fail, info }, _) = stats::count(sources.history);
     let faults = windows::by_kind(windows, sources.plan);
     let share = |n: u64| format!("{:.1} %", 100.0 * n as f64 / count.max(1) as f64);

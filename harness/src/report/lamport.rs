@@ -14,7 +14,7 @@ use crate::plan::Plan;
 use crate::plan::nemesis::windows::Window;
 use crate::run::messages::{Fate, Message};
 use crate::why::explanation::{Cause, Jump};
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::OpView;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +31,7 @@ const WIDTH_MAX: f64 = 5_600.0;
 
 /// Renders the messages of a whole run as a section, for runs with a script (such as shrunk runs)
 /// and runs of Maelstrom nodes. Returns nothing for other runs, or if there are no messages.
-pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
+pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Html {
     let is_of = |plan: &Plan| plan.script.is_some() || plan.is_maelstrom();
     if sources.messages.is_empty() || !sources.plan.is_some_and(is_of) {
         return html! {};
@@ -58,7 +58,7 @@ pub(super) fn around(
     ops: &[OpView<'_>],
     (begin, end): (u64, u64),
     is_open: bool,
-) -> Markup {
+) -> Html {
     let chosen = choose_around(sources, begin, end);
     if chosen.is_empty() || sources.plan.is_some_and(|plan| plan.script.is_some()) {
         return html! {};
@@ -72,7 +72,7 @@ pub(super) fn around(
 }
 
 /// Renders the messages around a jump of the likelihood of a violation, and marks its events.
-pub(super) fn of_jump(sources: &Sources<'_>, windows: &[Window], jump: &Jump) -> Markup {
+pub(super) fn of_jump(sources: &Sources<'_>, windows: &[Window], jump: &Jump) -> Html {
     let causes = jump.events.chunk_by(|a, b| a.at_ns == b.at_ns).next().unwrap_or_default();
     let is_named = |op: &OpView<'_>| causes.iter().any(|cause| cause.at_ns == ops::start(op));
     let ops = sources.history.ops().filter(is_named);
@@ -85,7 +85,7 @@ fn figure<'a>(
     messages: Vec<&'a Message>,
     ops: impl Iterator<Item = OpView<'a>>,
     causes: &'a [Cause],
-) -> Markup {
+) -> Html {
     let span = |message: &&Message| (message.sent, message.end().max(message.again.unwrap_or(0)));
     let marked = causes.iter().map(|cause| (cause.at_ns, cause.at_ns));
     let mut spans: Vec<(u64, u64)> = messages.iter().map(span).chain(marked).collect();
@@ -126,7 +126,7 @@ fn figure<'a>(
 
 /// Returns all nodes, and the other senders and receivers of these messages.
 fn participants(sources: &Sources<'_>, messages: &[&Message]) -> Vec<String> {
-    let nodes = sources.plan.map(Plan::members).unwrap_or_default();
+    let nodes = sources.plan.map_or_default(Plan::members);
     let others = messages.iter().flat_map(|message| [&message.from, &message.to]).cloned();
     let mut seen = BTreeSet::new();
     let all = nodes.iter().map(ToString::to_string).chain(others);
@@ -201,7 +201,7 @@ fn changes(sources: &Sources<'_>) -> Vec<(u64, String)> {
 }
 
 /// Renders the messages as a table, for readers who cannot see the drawing.
-fn table(messages: &[&Message]) -> Markup {
+fn table(messages: &[&Message]) -> Html {
     let columns = ["sent", "from", "to", "kind", "outcome", "latency", "content"];
     let rows = html! { @for message in messages { (row(message)) } };
     html! {
@@ -212,7 +212,7 @@ fn table(messages: &[&Message]) -> Markup {
     }
 }
 
-fn row(message: &Message) -> Markup {
+fn row(message: &Message) -> Html {
     let after = message.ended.map(|_| text::span(message.end() - message.sent));
     html! {
         tr {

@@ -5,7 +5,7 @@ use super::axis::{self, Frame, Level, n};
 use super::{ops, text};
 use crate::checking::histogram::Histogram;
 use crate::plan::nemesis::windows::Window;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::{EventType, History};
 use quorate_checkers::stats;
 use std::collections::BTreeMap;
@@ -53,7 +53,7 @@ impl Scale {
 }
 
 /// Plots every operation that ended, with a panel for each kind, coloured by outcome.
-pub(super) fn raw(history: &History, windows: &[Window], end: u64) -> Markup {
+pub(super) fn raw(history: &History, windows: &[Window], end: u64) -> Html {
     let scale = Scale::of(history.ops().filter_map(|op| ops::latency(&op)));
     let panels = panels(history);
     let last = panels.values().copied().max().unwrap_or(0);
@@ -96,7 +96,7 @@ fn title(panels: &BTreeMap<&str, usize>, at: usize) -> String {
 }
 
 /// Draws the marks, as one path for each outcome and shade.
-fn marks(cells: &[[u32; 3]]) -> Markup {
+fn marks(cells: &[[u32; 3]]) -> Html {
     let mut paths: BTreeMap<(usize, u32), String> = BTreeMap::new();
     for (at, counts) in cells.iter().enumerate() {
         let (x, y) = ((at % COLUMNS) as f64 * CELL.0, (at / COLUMNS) as f64 * CELL.1);
@@ -114,7 +114,7 @@ fn marks(cells: &[[u32; 3]]) -> Markup {
 }
 
 /// Plots quantiles of successful operations over equal slices of time.
-pub(super) fn quantiles(history: &History, windows: &[Window], end: u64) -> Markup {
+pub(super) fn quantiles(history: &History, windows: &[Window], end: u64) -> Html {
     let frame = Frame { top: 8.0, height: 150.0, begin: 0, end };
     let mut slices = vec![Histogram::default(); SLICES];
     for op in history.ops().filter(|op| op.counted_outcome() == EventType::Ok) {

@@ -9,7 +9,7 @@ use super::{parts, text};
 use crate::run::results::{self, Began};
 use anyhow::{Context, Result};
 use chrono::DateTime;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 
@@ -84,7 +84,7 @@ fn parse(log: impl Read, node: &str, began: &Began, wanted: &impl Fn(u64) -> boo
 }
 
 /// Renders the lines around an anomaly; returns nothing if there are none.
-pub(super) fn around(lines: &[LogLine], (begin, end): (u64, u64)) -> Markup {
+pub(super) fn around(lines: &[LogLine], (begin, end): (u64, u64)) -> Html {
     let from = lines.partition_point(|line| line.time < begin.saturating_sub(BEFORE));
     let to = lines.partition_point(|line| line.time <= end.saturating_add(AFTER));
     let near = &lines[from..to.max(from)];

@@ -5,7 +5,7 @@ use super::{Sources, parts, text};
 use crate::plan::nemesis::windows::Window;
 use crate::run::link_traffic::LinkTraffic;
 use crate::world::network::flow::merge_pairs;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 /// How long before an anomaly network and logs are shown, in nanoseconds: causes may lie there.
@@ -35,7 +35,7 @@ struct Piece {
 }
 
 /// Plots the state of all links; returns nothing if the traffic was not counted.
-pub(super) fn figure(links: &[LinkTraffic], windows: &[Window], end: u64) -> Markup {
+pub(super) fn figure(links: &[LinkTraffic], windows: &[Window], end: u64) -> Html {
     let pairs = pairs(links);
     let frame = Frame { top: 4.0, height: pairs.len() as f64 * LANE, begin: 0, end };
     let key = [OPEN, LOSSY, CUT].map(|[class, _, meaning]| (class, meaning));
@@ -71,7 +71,7 @@ fn pairs(links: &[LinkTraffic]) -> Vec<(&str, &str)> {
     pairs
 }
 
-fn lane(frame: &Frame, y: f64, links: &[LinkTraffic], first: &str, second: &str) -> Markup {
+fn lane(frame: &Frame, y: f64, links: &[LinkTraffic], first: &str, second: &str) -> Html {
     let ways = [(first, second, 4.0), (second, first, 9.0)];
     html! {
         (axis::lane(y + 12.0, &format!("{first} {second}")))
@@ -83,7 +83,7 @@ fn lane(frame: &Frame, y: f64, links: &[LinkTraffic], first: &str, second: &str)
     }
 }
 
-fn bar(frame: &Frame, y: f64, link: &LinkTraffic, piece: &Piece) -> Markup {
+fn bar(frame: &Frame, y: f64, link: &LinkTraffic, piece: &Piece) -> Html {
     let [class, words, _] = piece.state;
     html! {
         rect class=(class) x=(percent(frame.x(piece.begin))) y=(n(y)) height="4"
@@ -128,7 +128,7 @@ fn pieces(link: &LinkTraffic, end: u64) -> Vec<Piece> {
 
 /// Shows how many packets each node received from each other node around an anomaly, if any were
 /// dropped. Returns nothing if the messages are known, because a diagram shows them in more detail.
-pub(super) fn around(sources: &Sources<'_>, (begin, end): (u64, u64)) -> Markup {
+pub(super) fn around(sources: &Sources<'_>, (begin, end): (u64, u64)) -> Html {
     let begin = begin.saturating_sub(BEFORE);
     let sums = |link: &LinkTraffic| {
         let within =
@@ -166,7 +166,7 @@ pub(super) fn around(sources: &Sources<'_>, (begin, end): (u64, u64)) -> Markup 
     }
 }
 
-fn packets(counts: Option<[u64; 2]>) -> Markup {
+fn packets(counts: Option<[u64; 2]>) -> Html {
     html! {
         @match counts {
             None => {}

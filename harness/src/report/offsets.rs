@@ -4,7 +4,7 @@
 use super::axis::{self, Frame};
 use super::{feeds, ops, parts, text};
 use crate::plan::nemesis::windows::Window;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::checker;
 use quorate_checkers::history::{EventType, History, OpView, Process};
 use quorate_checkers::invariants::feed::Feed;
@@ -39,12 +39,7 @@ struct Log {
 }
 
 /// Plots all logs; returns nothing if there are none.
-pub(super) fn figure(
-    history: &History,
-    feeds: &[Feed<'_>],
-    windows: &[Window],
-    end: u64,
-) -> Markup {
+pub(super) fn figure(history: &History, feeds: &[Feed<'_>], windows: &[Window], end: u64) -> Html {
     let frame =
         |at: usize| Frame { top: 18.0 + at as f64 * (PANEL + GAP), height: PANEL, begin: 0, end };
     let [title, noun, item] = if feeds.is_empty() {
@@ -130,7 +125,7 @@ fn panel(
     [noun, item]: [&str; 2],
     readers: &[Process],
     windows: &[Window],
-) -> Markup {
+) -> Html {
     let items = text::count(log.count as usize, item);
     let clients = text::count(log.read.len(), "client");
     let title = format!("{noun} {}: {items}, read by {clients}", text::label(&text::plain(key)));
@@ -169,13 +164,13 @@ type LostMessage<'a> = (&'a Value, &'a Value, Option<i64>);
 
 /// Describes what happened to a lost message, from the client that sent it to those that missed
 /// it.
-pub(super) fn path(history: &History, anomaly: &Anomaly, windows: &[Window]) -> Option<Markup> {
+pub(super) fn path(history: &History, anomaly: &Anomaly, windows: &[Window]) -> Option<Html> {
     let (send, message @ (key, value, offset)) = lost(history, anomaly)?;
     let when = |op: &OpView<'_>| ops::end(op).unwrap_or(ops::start(op));
     let client_at_end =
         |op: &OpView<'_>| html! { (ops::moment(history, when(op))) ": client " (op.process()) };
     let node = |op: &OpView<'_>| {
-        op.invoke.node().map_or_else(String::new, |node| format!(" at {}", text::label(node)))
+        op.invoke.node().map_or_default(|node| format!(" at {}", text::label(node)))
     };
     let log = text::label(&text::plain(key));
     let (got, missed): (Vec<_>, Vec<_>) =

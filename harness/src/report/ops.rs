@@ -91,7 +91,7 @@ pub(super) fn mop(value: &Value, role: Option<&StepRole<'_>>) -> String {
     let start = format!("{f} {} ", short_key(key, room.max(KEY_CHARACTERS)));
     let missing = role.and_then(|role| role.missing).filter(|_| argument.as_list().is_some());
     let missing = missing.map(|it| text::cut_middle(&it.to_string(), VALUE_CHARACTERS));
-    let end = missing.map_or_else(String::new, |missing| format!(" ✗{missing}"));
+    let end = missing.map_or_default(|missing| format!(" ✗{missing}"));
     let room = LINE_CHARACTERS.saturating_sub(start.chars().count() + end.chars().count());
     let shown = match argument.as_list() {
         Some(elements) => elements_around(elements, role.and_then(|role| role.seen), room),
@@ -128,7 +128,7 @@ fn elements_around(elements: &[Value], relevant: Option<&Json>, room: usize) -> 
 /// Describes an operation and names the node that received it: `read 5 at n1`.
 pub(super) fn label_with_node(op: &OpView<'_>) -> String {
     let node = op.invoke.node();
-    label(op) + &node.map_or_else(String::new, |node| format!(" at {}", text::label(node)))
+    label(op) + &node.map_or_default(|node| format!(" at {}", text::label(node)))
 }
 
 /// Returns the first and the last time of operations and events. Operations with an unknown

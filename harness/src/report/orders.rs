@@ -4,11 +4,11 @@
 use super::saga::Sagas;
 use super::{Sources, parts, text};
 use crate::terminal::summary;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::figures::OrderCounts;
 
 /// Renders the section; returns nothing if neither the verdict nor the history is about orders.
-pub(super) fn section(sources: &Sources<'_>, sagas: Option<&Sagas<'_>>) -> Markup {
+pub(super) fn section(sources: &Sources<'_>, sagas: Option<&Sagas<'_>>) -> Html {
     let counts = sources.verdict.figures().find_map(|figures| figures.orders.as_ref());
     if counts.is_none() && sagas.is_none() {
         return html! {};
@@ -23,7 +23,7 @@ pub(super) fn section(sources: &Sources<'_>, sagas: Option<&Sagas<'_>>) -> Marku
 }
 
 /// Shows how orders ended, and what sagas saw of each other, with an example of each kind.
-fn ends(counts: &OrderCounts) -> Markup {
+fn ends(counts: &OrderCounts) -> Html {
     html! {
         dl.counts {
             @for (end, count) in counts.ended.iter().chain([(&"compensated", &counts.compensated)]) {
@@ -36,7 +36,7 @@ fn ends(counts: &OrderCounts) -> Markup {
 }
 
 /// Renders the empty list, which the scripts fill.
-fn list(sagas: &Sagas<'_>) -> Markup {
+fn list(sagas: &Sagas<'_>) -> Html {
     let columns = ["order", "customer", "item", "amount", "ended", "compensated", "began", "took"];
     html! {
         @if sagas.omitted > 0 {
@@ -75,7 +75,7 @@ fn list(sagas: &Sagas<'_>) -> Markup {
 }
 
 /// Renders the place on an anomaly's card where the scripts draw its order.
-pub(super) fn place(sagas: Option<&Sagas<'_>>, order: Option<&str>) -> Markup {
+pub(super) fn place(sagas: Option<&Sagas<'_>>, order: Option<&str>) -> Html {
     let number = order.and_then(|order| sagas?.number(order));
     html! {
         @if let (Some(number), Some(order)) = (number, order) {

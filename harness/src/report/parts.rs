@@ -2,7 +2,7 @@
 
 use super::{ops, text};
 use crate::plan::nemesis::windows::{self, Window};
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use quorate_checkers::history::History;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const ACTIVE_MAX: usize = 12;
 
 /// Renders a legend from pairs of a CSS class and a name.
-pub(super) fn key(entries: impl IntoIterator<Item = (impl Render, impl Render)>) -> Markup {
+pub(super) fn key(entries: impl IntoIterator<Item = (impl ToHtml, impl ToHtml)>) -> Html {
     html! {
         span.key {
             @for (class, name) in entries { span { i class={ "swatch " (class) } {} (name) } }
@@ -19,7 +19,7 @@ pub(super) fn key(entries: impl IntoIterator<Item = (impl Render, impl Render)>)
 }
 
 /// Renders a legend for the kinds of faults in the run.
-pub(super) fn fault_key(windows: &[Window]) -> Markup {
+pub(super) fn fault_key(windows: &[Window]) -> Html {
     let kinds: BTreeSet<(usize, &str)> = windows.iter().map(|w| (w.hue, w.kind.as_str())).collect();
     key(kinds.into_iter().map(|(hue, kind)| (format!("fault{hue}"), text::label(kind))))
 }
@@ -43,13 +43,13 @@ impl<'a> Hues<'a> {
     }
 
     /// Renders the legend.
-    pub(super) fn key(&self) -> Markup {
+    pub(super) fn key(&self) -> Html {
         key(self.0.keys().map(|name| (self.class(name), text::label(name))))
     }
 }
 
 /// Renders a table.
-pub(crate) fn table(columns: &[&str], rows: &Markup) -> Markup {
+pub(crate) fn table(columns: &[&str], rows: &Html) -> Html {
     let head = html! { tr { @for name in columns { th scope="col" { (name) } } } };
     html! { table { thead { (head) } tbody { (rows) } } }
 }

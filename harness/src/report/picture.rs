@@ -4,7 +4,7 @@
 use super::axis::{self, CHARACTER, Frame, n, percent};
 use super::{ops, text};
 use crate::plan::nemesis::windows::Window;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::{EventType, EventView, History, OpView, Process};
 use std::collections::BTreeMap;
 
@@ -50,7 +50,7 @@ pub(super) fn picture(
     marks: &[EventView<'_>],
     windows: &[Window],
     points: &[(u32, u64)],
-) -> Markup {
+) -> Html {
     let (begin, end) = extent(history, shown, marks);
     let mut frame = Frame { top: 6.0, height: 0.0, begin, end };
     let is_long = |op: &OpView<'_>| length(&label_among(op, shown)) > WIDTH_MIN;
@@ -91,7 +91,7 @@ pub(super) fn picture(
 }
 
 /// Draws the times at which operations took effect, connected by a line in their order.
-fn effects(frame: &Frame, bars: &BTreeMap<u32, f64>, points: &[(u32, u64)]) -> Markup {
+fn effects(frame: &Frame, bars: &BTreeMap<u32, f64>, points: &[(u32, u64)]) -> Html {
     let place = |&(op, at): &(u32, u64)| Some((op, frame.x(at), bars.get(&op)? + BAR / 2.0));
     let drawn: Vec<(u32, f64, f64)> = points.iter().filter_map(place).collect();
     let line: Vec<String> = drawn.iter().map(|(_, x, y)| format!("{},{}", n(*x), n(*y))).collect();
@@ -108,7 +108,7 @@ fn effects(frame: &Frame, bars: &BTreeMap<u32, f64>, points: &[(u32, u64)]) -> M
 /// Describes an operation, with its key unless all have the same.
 fn label_among(op: &OpView<'_>, all: &[OpView<'_>]) -> String {
     let key = op.key().filter(|_| all.iter().any(|other| other.key() != op.key()));
-    let key = key.map_or_else(String::new, |key| ops::short_key(key, text::LABEL_MAX) + ": ");
+    let key = key.map_or_default(|key| ops::short_key(key, text::LABEL_MAX) + ": ");
     key + &ops::label_with_node(op)
 }
 
@@ -154,7 +154,7 @@ fn operation(
     placed: &Placed<'_>,
     bar: f64,
     blamed: Option<u32>,
-) -> Markup {
+) -> Html {
     let index = placed.op.invoke.index.0;
     let wrong = if blamed == Some(index) { " wrong" } else { "" };
     let class = format!("bar {}{wrong}", placed.op.outcome.name());
@@ -181,7 +181,7 @@ fn operation(
 
 /// Describes an operation on one line, with all details.
 fn title(history: &History, op: &OpView<'_>) -> String {
-    let key = op.key().map_or_else(String::new, |key| format!(" on {key}"));
+    let key = op.key().map_or_default(|key| format!(" on {key}"));
     let when = match ops::end(op) {
         Some(end) => ops::period(history, ops::start(op), end),
         None => format!("{} and never completed", ops::moment(history, ops::start(op))),

@@ -7,7 +7,7 @@ use super::parts::{fault_key, key};
 use super::statuses::{StatusLine, Tenure, roles};
 use super::{Sources, availability, clocks, latency, network, offsets, ops, rate, text};
 use crate::plan::nemesis::windows::{self, Window};
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::History;
 use quorate_checkers::invariants::feed::Feed;
 use quorate_checkers::metastable;
@@ -19,7 +19,7 @@ const LANE: f64 = 20.0;
 /// The maximum number of pieces in the plot of roles; the shortest ones are omitted.
 const PIECES_MAX: usize = 4000;
 
-pub(super) fn section(sources: &Sources<'_>, windows: &[Window], feeds: &[Feed<'_>]) -> Markup {
+pub(super) fn section(sources: &Sources<'_>, windows: &[Window], feeds: &[Feed<'_>]) -> Html {
     let end = windows::end_of(sources.history);
     let outcomes = key(ops::OUTCOMES.map(|name| (name, name)));
     html! {
@@ -69,14 +69,14 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window], feeds: &[Feed<'
 
 /// Draws the rate, the availability, the latencies and their quantiles. Each takes a pass over the
 /// history, so they are drawn in parallel.
-fn of_operations(history: &History, windows: &[Window], end: u64) -> [Markup; 4] {
+fn of_operations(history: &History, windows: &[Window], end: u64) -> [Html; 4] {
     let plots = [rate::plot, availability::figure, latency::raw, latency::quantiles];
-    let mut drawn: [Markup; 4] = Default::default();
+    let mut drawn: [Html; 4] = Default::default();
     drawn.par_iter_mut().zip(plots).for_each(|(drawn, plot)| *drawn = plot(history, windows, end));
     drawn
 }
 
-fn nodes(statuses: &[StatusLine], windows: &[Window], end: u64) -> Markup {
+fn nodes(statuses: &[StatusLine], windows: &[Window], end: u64) -> Html {
     let names: BTreeSet<&str> =
         statuses.iter().flat_map(|line| line.nodes.keys().map(String::as_str)).collect();
     let frame = Frame { top: 4.0, height: names.len() as f64 * LANE, begin: 0, end };
@@ -97,7 +97,7 @@ fn nodes(statuses: &[StatusLine], windows: &[Window], end: u64) -> Markup {
     }
 }
 
-fn lane_piece(frame: &Frame, piece: &Tenure<'_>, y: f64) -> Markup {
+fn lane_piece(frame: &Frame, piece: &Tenure<'_>, y: f64) -> Html {
     let (from, width) = (frame.x(piece.begin), frame.width(piece.begin, piece.end));
     let term = piece.term.to_string();
     let fits = width > 2.0 * term.len() as f64 + 1.0;

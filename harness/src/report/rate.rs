@@ -3,7 +3,7 @@
 use super::axis::{self, Frame, Level, n};
 use super::{ops, text};
 use crate::plan::nemesis::windows::Window;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::final_phase;
 use quorate_checkers::history::{History, OpIndex};
 
@@ -11,7 +11,7 @@ use quorate_checkers::history::{History, OpIndex};
 const SLICES: usize = 192;
 
 /// Plots operations per second as stacked areas: ok, fail and info from bottom to top.
-pub(super) fn plot(history: &History, windows: &[Window], end: u64) -> Markup {
+pub(super) fn plot(history: &History, windows: &[Window], end: u64) -> Html {
     let frame = Frame { top: 8.0, height: 130.0, begin: 0, end };
     let slices = count(history, end);
     let most = slices.iter().map(|slice| slice.iter().sum::<u32>()).max().unwrap_or(0);

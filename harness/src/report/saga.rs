@@ -13,7 +13,7 @@ use super::columns::{Table, packed, push_row, zigzag};
 use super::inactivity::{self, Gap};
 use super::{Sources, embed, text};
 use crate::run::messages::{Fate, Message};
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::History;
 use quorate_checkers::orders::{self, events::EventKind, events::OrderEvent, events::Saga};
 use quorate_checkers::value::Value;
@@ -122,7 +122,7 @@ impl<'a> Sagas<'a> {
     }
 
     /// Renders the data blocks.
-    pub(super) fn data(&self, sources: &Sources<'_>) -> Markup {
+    pub(super) fn data(&self, sources: &Sources<'_>) -> Html {
         let lines = Lifelines::of(&self.shown);
         let about = |(at, anomaly): (usize, &quorate_checkers::verdict::Anomaly)| {
             Some((at + 1, self.number(&anomaly.evidence.order.as_ref()?.order)?))

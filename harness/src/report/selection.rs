@@ -81,6 +81,6 @@ mod tests {
         assert_eq!((violations.len(), &violations[0]), (1, &(477..526)));
         assert_eq!(widen(&[999, 0], &violations, 1000, 100), [0..25, 477..526, 975..1000]);
         assert_eq!(widen(&[0, 470, 999], &violations, 1000, 100), [0..15, 456..526, 985..1000]);
-        assert!(widen(&[], &[], 1000, 50).is_empty());
+        std::assert_matches!(widen(&[], &[], 1000, 50)[..], []);
     }
 }

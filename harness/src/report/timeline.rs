@@ -2,7 +2,7 @@
 
 use super::{Sources, anomalies, columns, embed, ops, parts, rate, selection, text};
 use crate::plan::nemesis::windows::{self, Window};
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::history::History;
 use serde::Serialize;
 use std::ops::Range;
@@ -70,7 +70,7 @@ struct Omitted {
 }
 
 /// Renders the data blocks. Also returns the number of operations that they omit.
-pub(super) fn data(sources: &Sources<'_>, windows: &[Window]) -> (Markup, usize) {
+pub(super) fn data(sources: &Sources<'_>, windows: &[Window]) -> (Html, usize) {
     let Sources { history, verdict, plan, .. } = sources;
     // If the number of client threads is unknown, each process counts as one.
     let threads = plan.map_or(u64::MAX, |plan| plan.concurrency.max(1) as u64);
@@ -91,7 +91,7 @@ pub(super) fn data(sources: &Sources<'_>, windows: &[Window]) -> (Markup, usize)
             let timed = history.has_times();
             let data = Data { names, end, timed, faults, nemesis, anomalies, omitted, rate: &rate };
             let blocks = html! { (embed::json("data", &data)) (embed::bytes("columns", &bytes)) };
-            if blocks.0.len() <= DATA_MAX || budget <= OPS_MIN {
+            if blocks.clone().into_string().len() <= DATA_MAX || budget <= OPS_MIN {
                 return (blocks, missing);
             }
         }
@@ -136,7 +136,7 @@ pub(super) fn section(
     omitted: usize,
     windows: &[Window],
     has_orders: bool,
-) -> Markup {
+) -> Html {
     let all = history.ops().len();
     html! {
         section id="timeline" aria-labelledby="timeline-title" {

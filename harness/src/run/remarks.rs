@@ -22,11 +22,11 @@ pub fn of(history: &History, plan: Option<&Plan>) -> Vec<String> {
         let begin = first_op.map_or(0, |it| it.time().0);
         let seconds = event.time().0.saturating_sub(begin) as f64 / 1e9;
         let limit = plan.map(|plan| plan.time_limit.as_secs_f64()).filter(|it| *it >= seconds);
-        let of = limit.map_or_else(String::new, |limit| format!(" of {limit} s"));
+        let of = limit.map_or_default(|limit| format!(" of {limit} s"));
         let finale = at(final_phase::FINAL_PHASE).map(|event| event.index);
         remarks.push(if finale.is_some_and(|finale| finale < event.index) {
             let why = event.value().as_str().and_then(|why| why.lines().next());
-            let why = why.map(|why| format!(": {why}")).unwrap_or_default();
+            let why = why.map_or_default(|why| format!(": {why}"));
             format!("interrupted in the final phase{why}")
         } else {
             format!("interrupted after {seconds:.1} s{of}")

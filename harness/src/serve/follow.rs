@@ -130,8 +130,7 @@ impl Follower {
         let plan: Option<Plan> = stored::json(&folder, file::PLAN);
         let request = plan.as_ref().and_then(|plan| Request::of_plan(plan).ok());
         let object = request.and_then(|request| request.claims.objects.first().copied());
-        let (target, workload) =
-            plan.map_or_else(Default::default, |plan| (plan.target, plan.workload));
+        let (target, workload) = plan.map_or_default(|plan| (plan.target, plan.workload));
         let state = RunState { run, target, workload, going: true, ..RunState::default() };
         Follower { folder, watch: object.map(LiveCheck::new), state, ..Follower::default() }
     }

@@ -11,7 +11,7 @@ use crate::text;
 use anyhow::Result;
 use axum::http::StatusCode;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value as Json;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
@@ -82,7 +82,7 @@ pub(super) fn page(path: &Path, name: &str, query: &str) -> Result<Response> {
     Ok(whole_page("History", None, &body))
 }
 
-fn row(event: &Json) -> Markup {
+fn row(event: &Json) -> Html {
     let cell = |field: &str| match event.get(field) {
         None => String::new(),
         Some(Json::String(text)) => text::visible(&text::cut(text, CELL_MAX)),

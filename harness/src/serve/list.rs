@@ -6,7 +6,7 @@ use crate::run::results;
 use crate::text;
 use anyhow::Context;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::verdict::Valid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub(super) async fn page(state: State) -> Response {
     blocking(page).await
 }
 
-fn body(rows: &[Arc<Row>]) -> Markup {
+fn body(rows: &[Arc<Row>]) -> Html {
     // A shrunk run is in the folder of the original.
     let originals = rows.iter().filter(|row| !row.path.ends_with("/minimal"));
     let size = text::bytes(originals.map(|row| row.bytes).sum());
@@ -77,7 +77,7 @@ fn body(rows: &[Arc<Row>]) -> Markup {
 }
 
 /// Renders the filter. It is hidden until the scripts run.
-fn filter(rows: &[Arc<Row>]) -> Markup {
+fn filter(rows: &[Arc<Row>]) -> Html {
     let distinct = |field: fn(&Row) -> &str| -> BTreeSet<String> {
         rows.iter().map(|row| text::label(field(row))).collect()
     };
@@ -106,7 +106,7 @@ fn verdict(row: &Row) -> &str {
     row.verdict.map_or("none yet", text::verdict)
 }
 
-fn line(row: &Row) -> Markup {
+fn line(row: &Row) -> Html {
     let url = text::url(&row.path);
     let began = moment(runs::start(&row.path));
     let joined = |names: &[String]| text::cut(&text::visible(&names.join(" ")), 120);

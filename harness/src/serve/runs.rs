@@ -128,7 +128,7 @@ fn row(root: &Path, folder: &Path) -> Row {
         plan: plan.unwrap_or_default(),
         verdict: verdict.as_ref().map(StoredVerdict::valid),
         operations: verdict.as_ref().and_then(StoredVerdict::operations),
-        anomalies: verdict.map(|verdict| verdict.anomaly_types).unwrap_or_default(),
+        anomalies: verdict.map_or_default(|verdict| verdict.anomaly_types),
         duration: stored::last_line(folder, file::HISTORY).map(|EventTime { time }| time),
         bytes: disk::size(folder),
         report: folder.join(file::REPORT).is_file(),

@@ -8,7 +8,7 @@ use crate::terminal::{output, summary};
 use crate::text::visible;
 use crate::usage::usage_error;
 use anyhow::{Result, ensure};
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::fs;
 use std::io::Write;
@@ -24,7 +24,7 @@ const SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 /// The results of a command.
 #[derive(Default)]
 pub struct Results {
-    suites: Vec<Markup>,
+    suites: Vec<Html>,
     /// The parts of the summary, in Markdown.
     summary: Vec<String>,
 }
@@ -120,7 +120,7 @@ fn cases(verdict: &Verdict, describe: &dyn Fn(&Anomaly) -> String) -> Vec<(Strin
             (Valid::True, _) => Outcome::Passed,
             (_, why) => {
                 let anomaly = verdict.anomalies.iter().find(|anomaly| anomaly.checker == *name);
-                let details = anomaly.map(describe).unwrap_or_default();
+                let details = anomaly.map_or_default(describe);
                 Outcome::Failed { message: why.unwrap_or_default(), details }
             }
         };
@@ -133,7 +133,7 @@ fn unloaded(why: &str) -> (String, Outcome) {
     (LOAD.to_owned(), Outcome::Failed { message: why.to_owned(), details: String::new() })
 }
 
-fn suite(name: &str, seconds: f64, cases: &[(String, Outcome)]) -> Markup {
+fn suite(name: &str, seconds: f64, cases: &[(String, Outcome)]) -> Html {
     let count = |is: fn(&Outcome) -> bool| cases.iter().filter(|(_, outcome)| is(outcome)).count();
     let failures = count(|outcome| matches!(outcome, Outcome::Failed { .. }));
     let skipped = count(|outcome| matches!(outcome, Outcome::Skipped(_)));
@@ -156,7 +156,7 @@ fn suite(name: &str, seconds: f64, cases: &[(String, Outcome)]) -> Markup {
 }
 
 /// Writes the test cases. The escapes of HTML that are used are also those of XML.
-fn write_junit(path: &Path, suites: &[Markup]) -> Result<()> {
+fn write_junit(path: &Path, suites: &[Html]) -> Result<()> {
     let suites = html! { testsuites name="quorate" { @for suite in suites { (suite) } } };
     output::write(path, |out| {
         Ok(writeln!(out, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{}", suites.into_string())?)

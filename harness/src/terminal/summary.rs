@@ -334,10 +334,10 @@ pub fn draw_timeline(history: &History, events: &[OpIndex], style: Style) -> Vec
 /// Formats the operation that an event belongs to as one line.
 pub fn operation_line(history: &History, index: OpIndex) -> String {
     let event = history.event(index);
-    let node = event.node().map_or_else(String::new, |node| format!(" at {node}"));
+    let node = event.node().map_or_default(|node| format!(" at {node}"));
     let key = event.key().filter(|key| !key.is_null());
-    let key = key.map_or_else(String::new, |key| format!(" {key}"));
-    let error = event.error().map_or_else(String::new, |error| format!("  {error}"));
+    let key = key.map_or_default(|key| format!(" {key}"));
+    let error = event.error().map_or_default(|error| format!("  {error}"));
     let client = match event.process() {
         Process::Client(number) => format!("client {number}"),
         Process::Nemesis => "nemesis".to_owned(),

@@ -156,7 +156,7 @@ fn label(op: &OpView<'_>, with_key: bool, most: usize) -> Vec<char> {
         None if op.shown().is_null() => String::new(),
         _ => format!(" {}", op.shown()),
     };
-    let key = op.key().filter(|_| with_key).map_or_else(String::new, |key| format!(" {key}"));
+    let key = op.key().filter(|_| with_key).map_or_default(|key| format!(" {key}"));
     let text = format!("{}{key}{value}", op.f().as_str());
     text::cut_operation(op.f(), &text.replace(char::is_control, "?"), most).chars().collect()
 }

@@ -88,7 +88,7 @@ fn step(entry: &Entry) -> Option<Cause> {
 }
 
 fn operation(op: OpView<'_>) -> Cause {
-    let key = op.key().map_or_else(String::new, |key| format!(" {}", text::plain(key)));
+    let key = op.key().map_or_default(|key| format!(" {}", text::plain(key)));
     let value = if op.input().is_null() { String::new() } else { format!(" {}", op.input()) };
     let what = text::cut(&format!("{}{key}{value}", op.f()), CONTENT_MAX);
     let node = op.invoke.node().unwrap_or("?");

@@ -255,7 +255,7 @@ mod tests {
         let (events, received) = std::sync::mpsc::channel();
         let error = Some(anyhow::anyhow!("it crashed\nits log").into());
         let outcome = outcome_of(&events, ActionResult { nodes: Vec::new(), error }, "");
-        assert!(matches!(outcome, FaultOutcome::Indeterminate(why) if why.contains("its log")));
-        assert!(matches!(received.try_recv(), Ok(WorldEvent::Aborted(why)) if why == "it crashed"));
+        std::assert_matches!(outcome, FaultOutcome::Indeterminate(why) if why.contains("its log"));
+        std::assert_matches!(received.try_recv(), Ok(WorldEvent::Aborted(why)) if why == "it crashed");
     }
 }

@@ -259,9 +259,9 @@ impl World for Processes {
         let links = self.links.as_deref();
         let messages = match &self.nodes {
             NodeKind::Maelstrom(network) => network.messages(),
-            _ => messages::of_frames(&links.map(Links::messages).unwrap_or_default()),
+            _ => messages::of_frames(&links.map_or_default(Links::messages)),
         };
-        let links = link_traffic::of_flows(links.map(Links::flows).unwrap_or_default());
+        let links = link_traffic::of_flows(links.map_or_default(Links::flows));
         let sent = link_traffic::total(&links).filter(|_| self.unit() == MESSAGES);
         if let Err(error) = self.stop_nodes() {
             errln!("the cluster did not shut down cleanly: {}", with_sources(&error));

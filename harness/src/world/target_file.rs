@@ -329,7 +329,7 @@ fn failure_of(answer: &Answer) -> Option<String> {
             Some(format!("`info` {why}"))
         }
         Answer::Completion(done) => {
-            let error = done.error.as_ref().map_or_else(String::new, Value::to_string);
+            let error = done.error.as_ref().map_or_default(Value::to_string);
             Some(format!("`{}` {error}", done.kind.name()))
         }
     }

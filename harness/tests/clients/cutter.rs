@@ -79,7 +79,7 @@ async fn pass(from: &mut OwnedReadHalf, to: &mut OwnedWriteHalf, left: &AtomicUs
     let mut message = vec![0; MESSAGE_MAX];
     while let Ok(length @ 1..) = from.read(&mut message).await {
         let take_one = |left: usize| left.checked_sub(1);
-        let is_allowed = left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, take_one).is_ok();
+        let is_allowed = left.try_update(Ordering::SeqCst, Ordering::SeqCst, take_one).is_ok();
         if !is_allowed || to.write_all(&message[..length]).await.is_err() {
             return;
         }

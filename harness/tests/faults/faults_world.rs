@@ -151,13 +151,13 @@ fn every_fault_can_be_injected_and_healed() {
     let all = Aim::Nodes((1..=3).map(NodeId).collect());
     let killed = inject(&mut world, &Power { aim: all.clone() }.into()).unwrap();
     assert_eq!(killed, json!(["n1", "n2", "n3"]));
-    assert!(processes_with(&mark).is_empty());
+    std::assert_matches!(processes_with(&mark)[..], []);
     assert!(inject(&mut world, &Power { aim: all }.into()).is_err(), "they are dead");
     assert!(inject(&mut world, &Kill { aim: Aim::Leader }.into()).is_err(), "nobody leads");
-    assert!(matches!(
+    std::assert_matches!(
         ask(&mut world, 1, Op::Write { key: "k".into(), value: json!(9) }),
         Outcome::Refused(_)
-    ));
+    );
     let started = inject(&mut world, &Action::End(FaultKind::Power)).unwrap();
     assert_eq!(started, json!(["n1", "n2", "n3"]));
     assert_eq!(read(&mut world, 3), json!(2), "what was acknowledged survives a power cut");
@@ -173,7 +173,7 @@ fn every_fault_can_be_injected_and_healed() {
     assert_eq!(delivered.len(), 6, "{delivered:?}");
     let votes = messages.iter().filter(|message| message.kind == "vote");
     assert!(votes.count() > 0 && messages.iter().all(|message| message.kind != "message"));
-    assert!(processes_with(&mark).is_empty());
+    std::assert_matches!(processes_with(&mark)[..], []);
 }
 
 #[test]

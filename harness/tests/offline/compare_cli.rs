@@ -238,7 +238,7 @@ fn targets_run_the_same_operations_under_the_same_faults() {
         all
     });
     assert_eq!(sorted[0], sorted[1]);
-    assert!(sorted[0].len() == 1000);
+    assert_eq!(sorted[0].len(), 1000);
     assert!(bench.path().join("one/compare.html").is_file());
 
     // The output for a seed is always the same, except for the paths of the runs.
@@ -1002,7 +1002,7 @@ fn a_run_with_recorded_operations_is_repeated_by_its_command() {
     assert!(plan["script"].is_object());
     let history = read("history.jsonl").unwrap();
     expect(&run(plan["command"].as_str().unwrap().strip_prefix("quorate ").unwrap()), 1);
-    assert!(history == read("history.jsonl").unwrap());
+    assert_eq!(history, read("history.jsonl").unwrap());
 }
 
 #[test]

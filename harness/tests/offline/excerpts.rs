@@ -71,7 +71,7 @@ fn no_excerpt_of_a_correct_run_is_invalid() {
             let output = quorate(folder.path(), &["check", "part.jsonl", "-w", sim[3]]);
             let said = String::from_utf8_lossy(&output.stdout);
             // A file is refused if it lacks an invocation whose argument cannot be derived.
-            assert!(matches!(output.status.code(), Some(0 | 2 | 254)), "{run}\n{said}\n{text}");
+            std::assert_matches!(output.status.code(), Some(0 | 2 | 254), "{run}\n{said}\n{text}");
             checked += usize::from(output.status.code() != Some(254));
         }
         assert!(checked > EXCERPTS / 2, "{run}: only {checked} excerpts were checked");

@@ -476,7 +476,7 @@ fn an_incomplete_run_is_checked_and_missing_files_are_reported() {
     let alone = history.to_str().unwrap();
     assert!(complaint(&quorate(bench.path(), &["check", alone]), 254).contains("cut off"));
     // Only a truncated line is skipped; a complete one that is invalid is an error.
-    fs::write(&history, format!("{}{{\"index\":}}\n", &text)).unwrap();
+    fs::write(&history, format!("{text}{{\"index\":}}\n")).unwrap();
     complaint(&quorate(bench.path(), &json), 254);
 
     fs::write(&history, &text).unwrap();

@@ -223,7 +223,7 @@ fn a_run_without_operations_has_a_report() {
 fn the_same_input_gives_the_same_page() {
     let history = history(Shape { stale_after: 2000, ..SMALL });
     let verdict = verdict(&history);
-    assert!(page(&history, &verdict) == page(&history, &verdict));
+    assert_eq!(page(&history, &verdict), page(&history, &verdict));
 }
 
 #[test]

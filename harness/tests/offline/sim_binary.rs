@@ -84,7 +84,7 @@ fn a_simulation_writes_a_complete_run_folder() {
     assert_eq!(verdict["models"]["linearizable"], true);
     let plan: Value = serde_json::from_slice(&file(bench.path(), "results", "plan.json")).unwrap();
     assert!(plan["conditions"].is_object(), "the plan does not say that it was simulated");
-    assert!(!file(bench.path(), "results", "report.html").is_empty());
+    assert_ne!(file(bench.path(), "results", "report.html"), b"");
 
     let checked = quorate(bench.path(), &["check", "results/latest", "--format", "json"]);
     let again: Value = serde_json::from_str(&expect(&checked, 0)).unwrap();
@@ -219,7 +219,7 @@ fn a_shrunk_run_has_no_anomaly_without_its_bug() {
         assert_eq!(plan["script"].is_null(), option != "total=50");
         plan["bugs"] = Value::Array(Vec::new());
         fs::write(bench.path().join("correct.json"), plan.to_string()).unwrap();
-        assert!(matches!(run("sim --plan correct.json").status.code(), Some(0 | 2)), "{option}");
+        std::assert_matches!(run("sim --plan correct.json").status.code(), Some(0 | 2), "{option}");
     }
 }
 
@@ -374,7 +374,7 @@ fn orders_that_commit_during_the_drain_are_not_stuck() {
                --target-opt style=choreography --workload-opt customers=2";
     let output = quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>());
     // So few operations succeed during these faults that the verdict may be "unknown".
-    assert!(matches!(output.status.code(), Some(0 | 2)), "{output:?}");
+    std::assert_matches!(output.status.code(), Some(0 | 2), "{output:?}");
 }
 
 #[test]

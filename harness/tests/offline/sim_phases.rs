@@ -199,11 +199,11 @@ fn a_named_model_is_checked_and_means_the_same_as_a_promise() {
         let named = ModelOptions { models: vec![model.to_owned()], ..ModelOptions::default() };
         Request::choose(&history, Some(&plan), None, &named).map(|request| request.claims)
     };
-    assert!(!claims("eventual", "session", "linearizable").unwrap().objects.is_empty());
+    assert_ne!(claims("eventual", "session", "linearizable").unwrap().objects, []);
     assert!(claims("raft-kv", "bank", "linearizable").is_err());
     assert!(claims("raft-kv", "bank", "read-committed").is_err());
     assert_eq!(claims("raft-kv", "bank", "serializable").unwrap().guarantees[0].name, "bank");
-    assert!(claims("raft-kv", "wr", "read-committed").unwrap().isolation.is_empty());
+    assert_eq!(claims("raft-kv", "wr", "read-committed").unwrap().isolation, []);
 }
 
 #[test]

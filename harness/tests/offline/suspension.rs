@@ -48,5 +48,5 @@ fn nodes_that_seem_unready_after_a_suspension_are_not_blamed() {
     let mut run = Run::new(Plan::new("raft-kv", "register", 1), None).unwrap();
     let (mut world, mut recorder) = (Suspended(Nanos(0)), Recorder::default());
     let error = Interpreter::new(&mut run, &mut world, &mut recorder).await_service().unwrap_err();
-    assert!(matches!(error.downcast_ref(), Some(StartError::Suspended)), "{error}");
+    std::assert_matches!(error.downcast_ref(), Some(StartError::Suspended), "{error}");
 }

@@ -110,10 +110,9 @@ fn functions(text: &str) -> Vec<(String, usize, usize)> {
         if !words[..at].iter().all(|word| modifiers.contains(word)) {
             continue;
         }
-        let name: String = words
-            .get(at + 1)
-            .map(|word| word.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect())
-            .unwrap_or_default();
+        let name: String = words.get(at + 1).map_or_default(|word| {
+            word.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
+        });
         // Functions that a trait only declares have no body.
         let head = lines[start..].iter().find(|line| line.ends_with(['{', ';', '}']));
         if head.is_some_and(|line| line.ends_with(';')) {

@@ -220,7 +220,7 @@ mod tests {
         for (whole, requests) in [(true, 1), (false, 5)] {
             let mut target = Target { whole, open: false, end: None };
             let (outcome, sent) = run(&mut target, 3, &[]);
-            assert!(matches!(outcome, Outcome::Answered(_)), "{outcome:?}");
+            std::assert_matches!(outcome, Outcome::Answered(_));
             assert_eq!((sent, target.end), (requests, Some(true)));
         }
     }

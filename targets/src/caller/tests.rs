@@ -152,9 +152,9 @@ fn requests_that_cannot_be_retried_get_the_whole_timeout() {
     let policy = Policy::default();
     let (_, next) =
         ClientOperation::start(policy, NodeId(1), request(false, false), Duration::ZERO);
-    assert!(matches!(next, NextAction::Send { until, .. } if until == policy.total));
+    std::assert_matches!(next, NextAction::Send { until, .. } if until == policy.total);
     let (_, next) = ClientOperation::start(policy, NodeId(1), request(false, true), Duration::ZERO);
-    assert!(matches!(next, NextAction::Send { until, .. } if until == policy.attempt));
+    std::assert_matches!(next, NextAction::Send { until, .. } if until == policy.attempt);
 }
 
 #[test]
@@ -162,7 +162,7 @@ fn events_after_the_end_are_ignored() {
     let (mut caller, _) =
         ClientOperation::start(Policy::default(), NodeId(1), request(true, false), Duration::ZERO);
     let done = Event::Answered(Response::Kv(kv::Response::Done));
-    assert!(matches!(caller.on(done.clone(), Duration::ZERO), NextAction::Finish(_)));
+    std::assert_matches!(caller.on(done.clone(), Duration::ZERO), NextAction::Finish(_));
     assert_eq!(caller.on(done, Duration::ZERO), NextAction::Wait { until: Duration::MAX });
 }
 
@@ -180,7 +180,7 @@ fn delivered_messages_are_settled() {
     ] {
         let (mut now, policy) = (Duration::ZERO, Policy::default());
         let (mut caller, first) = ClientOperation::start(policy, NodeId(1), dequeue.clone(), now);
-        assert!(matches!(first, NextAction::Send { request, .. } if request == dequeue));
+        std::assert_matches!(first, NextAction::Send { request, .. } if request == dequeue);
         let mut next =
             caller.on(response(queue::Response::Delivered { value: json!(5), tag }), now);
         let outcome = loop {

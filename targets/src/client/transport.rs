@@ -109,6 +109,7 @@ impl Client {
 }
 
 /// Returns the status and the body of the answer, or the reason why there is none.
+#[expect(clippy::result_large_err, reason = "it is returned to the caller as it is")]
 async fn receive(sent: reqwest::Result<reqwest::Response>) -> Result<(StatusCode, Vec<u8>), Event> {
     let response = sent.map_err(|error| {
         // If no connection was established, nothing was sent.

@@ -111,7 +111,7 @@ mod tests {
         assert!(back > first);
         clock.observe(5_000);
         assert!(clock.stamp(Time(101), NodeId(1)).time > 5_000);
-        assert!(clock.stamp(Time(9_000), NodeId(1)).time == 9_000);
+        assert_eq!(clock.stamp(Time(9_000), NodeId(1)).time, 9_000);
     }
 
     #[test]

@@ -218,7 +218,7 @@ mod tests {
         assert_eq!(apply(&mut state, &cas, 3), done(), "the recorded response");
         assert_eq!(state.machine.values()["k"], 2);
         let late = apply(&mut state, &write(1, 1), 4);
-        assert!(matches!(late, Response::Kv(kv::Response::Error { definite: false, .. })));
+        std::assert_matches!(late, Response::Kv(kv::Response::Error { definite: false, .. }));
         assert_eq!(state.machine.values()["k"], 2);
     }
 
@@ -269,13 +269,13 @@ mod tests {
         let committed = Response::Txn(txn::Response::Committed { ops: Vec::new() });
         assert_eq!(apply(&mut state, &commit(&[("x", 0)], set(1)), 1), committed);
         let late = apply(&mut state, &commit(&[("x", 0)], set(2)), 2);
-        assert!(matches!(late, Response::Txn(txn::Response::Aborted { .. })), "{late:?}");
+        std::assert_matches!(late, Response::Txn(txn::Response::Aborted { .. }));
         assert_eq!(apply(&mut state, &commit(&[("x", 1), ("y", 0)], set(3)), 3), committed);
         assert_eq!(state.machine.values()["x"], &json!(3));
         let below = BTreeMap::from([("x".to_owned(), Index(2))]);
         let (unchanged, writes) = (BTreeMap::new(), vec![set(4)]);
         let phantom = Work::Commit { unchanged, unchanged_below: below, writes };
         let response = apply(&mut state, &transact(phantom), 4);
-        assert!(matches!(response, Response::Txn(txn::Response::Aborted { .. })), "{response:?}");
+        std::assert_matches!(response, Response::Txn(txn::Response::Aborted { .. }));
     }
 }

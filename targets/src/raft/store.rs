@@ -106,7 +106,7 @@ impl UndoLog {
     /// index.
     pub(crate) fn keep(&mut self, from: Option<Index>) {
         self.from = from;
-        let keep = from.map(|from| self.order.split_off(&from.next())).unwrap_or_default();
+        let keep = from.map_or_default(|from| self.order.split_off(&from.next()));
         for (at, keys) in std::mem::replace(&mut self.order, keep) {
             for key in keys {
                 self.replaced.remove(&(key, at));

@@ -179,7 +179,7 @@ async fn a_refused_connection_is_reported_as_refused() {
     // No test can get this port by chance.
     let addr = SocketAddr::from(([127, 0, 0, 1], 1));
     let outcome = client(Some(addr), once()).call(N1, write()).await;
-    assert!(matches!(&outcome, Outcome::Refused(why) if why.contains("refused")), "{outcome:?}");
+    std::assert_matches!(&outcome, Outcome::Refused(why) if why.contains("refused"));
 }
 
 #[tokio::test]

@@ -71,7 +71,7 @@ fn requests_to_a_paused_node_have_unknown_outcomes() {
     cluster.inject(&Fault::Pause { node: N1 });
     assert_eq!(cluster.status(N1), None);
     let (unknown, took) = outcome(&mut cluster, N1, write(1));
-    assert!(matches!(unknown, Outcome::Unknown(_)), "{unknown:?}");
+    std::assert_matches!(unknown, Outcome::Unknown(_));
     assert!(took <= Nanos::from(Policy::default().total), "{took}");
     // An operation that its client abandoned may still take effect, but only once.
     cluster.inject(&Fault::Resume { node: N1 });

@@ -37,7 +37,7 @@ impl Observer<Toy> for DurabilityClaims {
 
     fn after(&mut self, view: &View<'_, Toy>, node: NodeId, event: &NodeEvent<'_, Toy>) -> Checked {
         if let NodeEvent::Booted = event {
-            let held = view.node(node).map(|toy| toy.values.clone()).unwrap_or_default();
+            let held = view.node(node).map_or_default(|toy| toy.values.clone());
             let mut claimed = self.claimed.iter().filter(|(from, _)| *from == node);
             if let Some((_, value)) = claimed.find(|(_, value)| !held.contains(value)) {
                 self.violation = Some(format!("{node} lost {value}, which was on its disk"));

@@ -117,7 +117,7 @@ fn inapplicable_faults_are_skipped() {
         Fault::Start { node: N1 },
         Fault::Resume { node: N1 },
     ] {
-        assert!(matches!(world.inject(&fault), Injected::Skipped(_)), "{fault:?}");
+        std::assert_matches!(world.inject(&fault), Injected::Skipped(_), "{fault:?}");
     }
 }
 

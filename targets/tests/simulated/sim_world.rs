@@ -64,9 +64,7 @@ fn random_streams_are_independent() {
     // An additional request uses random numbers only for its way from the client to n1. The beats
     // of the other nodes use the streams of nodes and network, so they come at the same times.
     let beats = |world: &World<Toy>| -> Vec<Vec<u64>> {
-        [2u16, 4, 5]
-            .map(|id| world.node(NodeId(id)).map(|n| n.fired.clone()).unwrap_or_default())
-            .to_vec()
+        [2u16, 4, 5].map(|id| world.node(NodeId(id)).map_or_default(|n| n.fired.clone())).to_vec()
     };
     let plain = random_run(7, |_| ());
     let more = random_run(7, |world| {
@@ -144,7 +142,7 @@ fn timers_of_a_paused_node_fire_after_resuming() {
     world.poll(Nanos::from_millis(5)).unwrap();
     world.inject(&Fault::Pause { node: N1 });
     world.poll(Nanos::from_secs(1)).unwrap();
-    assert!(world.node(N1).unwrap().fired.is_empty());
+    std::assert_matches!(world.node(N1).unwrap().fired[..], []);
     world.inject(&Fault::Resume { node: N1 });
     world.poll(Nanos::from_secs(1)).unwrap();
     let epoch = quorate_targets::sim::clock::EPOCH.0;
@@ -161,7 +159,7 @@ fn a_timer_restarted_while_resuming_does_not_fire_early() {
     world.poll(Nanos::from_millis(50)).unwrap();
     world.inject(&Fault::Resume { node: N1 });
     assert_eq!(drain_until(&mut world, Nanos::from_millis(50)).len(), 1);
-    assert!(world.node(N1).unwrap().fired.is_empty());
+    std::assert_matches!(world.node(N1).unwrap().fired[..], []);
     drain_until(&mut world, Nanos::from_millis(60));
     assert_eq!(world.node(N1).unwrap().fired.len(), 1);
 }
@@ -175,7 +173,7 @@ fn a_crash_clears_timers_and_pauses() {
     world.inject(&Fault::Start { node: N1 });
     world.poll(Nanos::from_millis(12)).unwrap();
     // Before the crash, the timer was due at 10 ms. After the restart, it is due at 15 ms.
-    assert!(world.node(N1).unwrap().fired.is_empty());
+    std::assert_matches!(world.node(N1).unwrap().fired[..], []);
     world.poll(Nanos::from_millis(15)).unwrap();
     assert_eq!(world.node(N1).unwrap().fired.len(), 1);
 }
@@ -209,7 +207,7 @@ fn an_endless_loop_is_detected() {
     let mut world: World<Toy> = World::new(Seed(1), scripted(1)).unwrap();
     world.submit(N1, Request::Loop);
     let stop = world.poll(Nanos::from_secs(1));
-    assert!(matches!(stop, Err(Stop::Livelock { at: Nanos::ZERO, .. })), "{stop:?}");
+    std::assert_matches!(stop, Err(Stop::Livelock { at: Nanos::ZERO, .. }));
 }
 
 #[test]

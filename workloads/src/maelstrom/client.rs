@@ -113,7 +113,7 @@ mod tests {
         let invocation = Invocation::new(f).value(json(value));
         let ClientStep::Send(rpc) = client.begin(&invocation) else { panic!("{f} needs a reply") };
         let (completion, confirm) = client.end(&invocation, &rpc, Ok(json(reply)));
-        let confirm = confirm.map_or_else(String::new, |rpc| rpc.body(2).to_string());
+        let confirm = confirm.map_or_default(|rpc| rpc.body(2).to_string());
         [rpc.body(1).to_string(), completion.value.to_string(), confirm]
     }
 

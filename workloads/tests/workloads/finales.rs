@@ -234,7 +234,7 @@ fn a_log_that_repeats_its_last_message_is_not_polled_forever() {
     let mut send = Some(Invocation::new("send").value(json(r#"[["send","a",7]]"#)));
     let main = simulate(&mut from_fn(move |_, _| send.take()), &setup, &mut log);
     let mut finale = construct("log", &[], &[NodeId(1)]).finale(recorded(&main).events());
-    assert!(!simulate(&mut finale, &setup, &mut log).is_empty());
+    assert_ne!(simulate(&mut finale, &setup, &mut log), []);
     assert_eq!(finale.unfinished(), None);
 }
 

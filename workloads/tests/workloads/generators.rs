@@ -156,7 +156,7 @@ fn the_time_limit_runs_from_the_first_operation() {
          20 0 invoke a 1",
     );
     let mut nothing = op("a").time_limit(ns(0));
-    assert!(simulate(&mut nothing, &setup, &mut perfect(&setup)).is_empty());
+    assert_eq!(simulate(&mut nothing, &setup, &mut perfect(&setup)), []);
 }
 
 proptest! {

@@ -132,7 +132,7 @@ fn outcomes_become_completions() {
     for (invocation, outcome, kind, value, error) in cases {
         let shown = format!("{} {outcome:?}", invocation.f);
         let completion = kv::decode(&invocation, outcome);
-        let error_seen = completion.error.map(|error| error.to_string()).unwrap_or_default();
+        let error_seen = completion.error.map_or_default(|error| error.to_string());
         let seen = (completion.kind, completion.value.to_string(), error_seen);
         assert_eq!(seen, (kind, value.to_owned(), error.to_owned()), "{shown}");
     }

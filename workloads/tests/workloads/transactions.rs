@@ -286,7 +286,7 @@ fn invalid_options_are_explained() {
     ] {
         let parsed = crate::options_of(options);
         let made = registry::find(name).unwrap().create(&parsed, Seed(1), &[NodeId(1)]);
-        let error = made.err().map(|error| error.to_string()).unwrap_or_default();
+        let error = made.err().map_or_default(|error| error.to_string());
         assert!(error.contains(expected), "{name} {options:?}: {error}");
     }
 }

@@ -131,7 +131,7 @@ impl Counts {
         let mut at = self.0.len() - 1 - place;
         while at < self.0.len() {
             self.0[at] += 1;
-            at += at & at.wrapping_neg();
+            at += at.isolate_lowest_one();
         }
     }
 
@@ -140,7 +140,7 @@ impl Counts {
         let mut sum = 0;
         while at > 0 {
             sum += self.0[at];
-            at -= at & at.wrapping_neg();
+            at -= at.isolate_lowest_one();
         }
         sum
     }

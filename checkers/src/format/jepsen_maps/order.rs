@@ -137,7 +137,7 @@ fn restore_zeros(drafts: &mut [Draft]) {
 pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)> {
     restore_zeros(drafts);
     // What the first event says about the whole history also holds if another becomes the first.
-    let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
+    let mut declared = drafts.first().map_or_default(|first| first.extra.clone());
     declared.retain(|(name, _)| INHERITED.contains(&name.as_str()));
     let mut is_excerpt = false;
     if !is_numbered(drafts) {
@@ -213,7 +213,7 @@ fn skips_indices(drafts: &[Draft]) -> bool {
     for (index, process) in events() {
         all.entry(index).or_default().push(process);
     }
-    let at = |index: u32| all.get(&index).map(Vec::as_slice).unwrap_or_default();
+    let at = |index: u32| all.get(&index).map_or_default(Vec::as_slice);
     let parts = |index: u32| BTreeSet::from_iter(at(index)).len();
     // In concatenated parts with their own indices, the end of another part is no predecessor.
     let is_concatenated =

@@ -154,7 +154,7 @@ mod tests {
                 Ok(())
             })
         };
-        assert!(matches!(read(&text), Err((80_001, ReadErrorKind::NotUtf8 { column: 3 }))));
+        std::assert_matches!(read(&text), Err((80_001, ReadErrorKind::NotUtf8 { column: 3 })));
         assert!(read(b"\nab").is_ok());
         assert!(lines.into_iter().eq((1..80_000).step_by(2).chain([2])));
     }

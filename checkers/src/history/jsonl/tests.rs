@@ -160,7 +160,7 @@ fn distinguishes_a_torn_tail_from_an_invalid_line() {
         let mut bytes = format!("{HEAD}\n\n").into_bytes();
         bytes.extend(&tail.as_bytes()[..cut]);
         let error = read(&bytes[..], "h.jsonl").unwrap_err();
-        assert!(matches!(error.kind, ReadErrorKind::Torn { .. }), "{cut}: {error}");
+        std::assert_matches!(error.kind, ReadErrorKind::Torn { .. }, "{cut}: {error}");
         assert_eq!(error.line, 3);
         let loaded = read_with(&mut &bytes[..], "h", true).unwrap();
         assert_eq!(loaded.history.events().len(), 1);

@@ -359,7 +359,7 @@ impl<'a> Replay<'_, '_, 'a> {
                 (op, format!("shows that revision {revision} exists"))
             }
         };
-        let by = op.as_ref().map(name).unwrap_or_default();
+        let by = op.as_ref().map_or_default(name);
         let why = format!("The {by} {what}, but no request can have written it.");
         ("unexplained-revision", op.into_iter().collect(), why)
     }

@@ -183,13 +183,13 @@ fn report_miss(feed: &Feed<'_>, entry: &[Sighting<'_>], poll: &Poll<'_>, finding
         } else {
             format!("Client {reader} skipped event {event} at position {position}.")
         };
-        let found = later.map_or_else(String::new, |seen| {
+        let found = later.map_or_default(|seen| {
             format!(" Client {} found it there{}.", seen.op.process(), when(seen.op.complete))
         });
         format!(
             "{finding}{} Client {reader} had moved from position {} to {}{}, without the event.\
              {found}",
-            append.as_ref().map_or_else(String::new, describe_append),
+            append.as_ref().map_or_default(describe_append),
             poll.after,
             poll.last,
             when(poll.op.complete)
@@ -229,7 +229,7 @@ fn check_origins(feed: &Feed<'_>, findings: &mut Findings) {
                 format!(
                     "Event {event} was appended once, but is at positions {} and {position}.{}",
                     other.position,
-                    append.as_ref().map_or_else(String::new, describe_append)
+                    append.as_ref().map_or_default(describe_append)
                 )
             });
         } else if let Some(pair) = repeated {

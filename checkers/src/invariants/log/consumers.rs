@@ -314,7 +314,7 @@ impl<'a> Consumers<'_, 'a> {
                 let next = Position { offset, ..*last };
                 let last = std::mem::replace(last, next);
                 let is_next = last.offset.checked_add(1) == Some(offset);
-                (Some(last).filter(|_| !is_next && !self.is_moved(op, key)), next, WITHIN)
+                ((!is_next && !self.is_moved(op, key)).then_some(last), next, WITHIN)
             } else {
                 let last = client.positions.get(&key).copied();
                 let start = || self.highest.get(&key).map_or(i64::MIN, |from| offset.min(*from));

@@ -43,7 +43,7 @@ fn explain(steps: &Steps<'_>, cycle: &[u32], dependencies: &[DependencyKind]) ->
         let is_sent =
             |message: &u32| steps.messages[*message as usize].only_sender() == Some(cycle[at]);
         let message = polled.find(is_sent);
-        let message = message.map_or_else(String::new, |message| describe(steps, message));
+        let message = message.map_or_default(|message| describe(steps, message));
         format!("T{to} polled {message}, which T{from} sent")
     };
     let steps: Vec<String> = dependencies.iter().enumerate().map(step).collect();

@@ -202,7 +202,7 @@ impl<'a> Explainer<'a, '_, '_> {
             ("aborted-read", vec![call], text)
         } else {
             let alike = self.register.values.iter().find(|other| is_alike(other, &value));
-            let alike = alike.map_or_else(String::new, |other| {
+            let alike = alike.map_or_default(|other| {
                 format!(" {other} is {}, {value} is {}.", other.kind(), value.kind())
             });
             let text = format!("{observed}, which was never written.{alike}");

@@ -69,7 +69,7 @@ pub(in crate::transactions) fn explain(
         Wr => format!("{B} read {A}'s append of {append}"),
         _ => format!("{A} did not see {B}'s append of {append}"),
     };
-    let before = before.map(|it| table.value_json(it)).unwrap_or_default();
+    let before = before.map_or_default(|it| table.value_json(it));
     let after = (why != Wr).then(|| table.value_json(element));
     Some(Reason { key, ops, before, after, is_unread, text })
 }

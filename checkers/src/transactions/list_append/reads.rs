@@ -210,7 +210,7 @@ impl Key<'_> {
             }
             let (table, writer) = (self.table, self.writer(scratch.entry(value).writer));
             lists.findings.add(AnomalyKind::DuplicateElements, || {
-                let once = writer.map_or_else(String::new, |writer| {
+                let once = writer.map_or_default(|writer| {
                     format!(", although {} appended it once", table.describe(writer))
                 });
                 Finding {

@@ -127,7 +127,7 @@ impl ReadsFrom<'_> {
     /// Returns the last value that a transaction wrote to a key.
     pub fn written(&self, node: Node, key: u32) -> String {
         let write = self.writes(node).iter().find(|write| write.key == key);
-        write.map_or_else(String::new, |write| self.table.value(write.value).to_string())
+        write.map_or_default(|write| self.table.value(write.value).to_string())
     }
 
     /// Describes what `reader` saw of a key written by `writer`, such as `x = 5`.

@@ -173,7 +173,7 @@ impl Shop {
             (None, "balance") => format!("c{}", self.rng.random_range(0..4)),
             (None, _) => format!("i{}", self.rng.random_range(0..2)),
         };
-        let before = order.map(|at| self.orders[at].shown.clone()).unwrap_or_default();
+        let before = order.map_or_default(|at| self.orders[at].shown.clone());
         self.write((process, f, &key), "invoke", &input);
         self.ops.push(Op { process, f, key, order, input, seen: None, before });
     }

@@ -99,7 +99,7 @@ impl Store {
     fn at(&self, key: i64, moment: usize) -> Versions {
         let versions = self.keys.get(&key).map_or(&[][..], Vec::as_slice);
         let upto = versions.partition_point(|(when, _)| *when <= moment);
-        upto.checked_sub(1).map_or_else(Versions::default, |at| versions[at].1.clone())
+        upto.checked_sub(1).map_or_default(|at| versions[at].1.clone())
     }
 
     fn write(&mut self, key: i64, added: &[i64], keep: bool) {

@@ -11,7 +11,7 @@ use super::{Comparison, TableRow};
 use crate::checking::headline::{satisfies, violates};
 use crate::report::document;
 use crate::text;
-use maud::{Markup, html};
+use maud::{Html, html};
 use quorate_checkers::models::Model;
 use quorate_checkers::verdict::Valid;
 
@@ -82,7 +82,7 @@ fn headline(comparison: &Comparison) -> String {
 }
 
 /// Renders the rows that differ, and then the others in a collapsed section.
-fn tables(comparison: &Comparison) -> Markup {
+fn tables(comparison: &Comparison) -> Html {
     let (different, same): (Vec<_>, Vec<_>) =
         comparison.table().into_iter().partition(TableRow::differs);
     html! {
@@ -100,7 +100,7 @@ fn tables(comparison: &Comparison) -> Markup {
     }
 }
 
-fn table(comparison: &Comparison, rows: &[TableRow]) -> Markup {
+fn table(comparison: &Comparison, rows: &[TableRow]) -> Html {
     html! {
         div.wide {
             table {
@@ -141,7 +141,7 @@ fn class(valid: Valid) -> &'static str {
 }
 
 /// Draws the lattice of models, with a mark for each column.
-fn lattice(comparison: &Comparison) -> Markup {
+fn lattice(comparison: &Comparison) -> Html {
     let models = &comparison.rows;
     let depths = depths(models);
     let longest = models.iter().map(|model| model.name().len()).max().unwrap_or(0);
@@ -193,7 +193,7 @@ fn lattice(comparison: &Comparison) -> Markup {
 }
 
 /// Draws a model with its marks. The box has a colour if the columns agree.
-fn model_box(comparison: &Comparison, model: Model, (x, y): (f64, f64), side: f64) -> Markup {
+fn model_box(comparison: &Comparison, model: Model, (x, y): (f64, f64), side: f64) -> Html {
     let result = |column: &Column| column.cells.get(&model).map(|cell| cell.valid);
     let results: Vec<Option<Valid>> = comparison.columns.iter().map(result).collect();
     let agree = results.iter().all(|valid| *valid == results[0]);
@@ -234,7 +234,7 @@ fn n(at: f64) -> String {
     format!("{at:.1}")
 }
 
-fn reasons(comparison: &Comparison) -> Markup {
+fn reasons(comparison: &Comparison) -> Html {
     let any = comparison.columns.iter().any(|column| !column.evidence.is_empty());
     html! {
         @if any {
@@ -258,7 +258,7 @@ fn reasons(comparison: &Comparison) -> Markup {
 }
 
 /// Plots load and goodput side by side, with the same scale.
-fn goodputs(comparison: &Comparison) -> Markup {
+fn goodputs(comparison: &Comparison) -> Html {
     let highest = comparison.goodputs().map(|(_, it)| it.curves.highest()).reduce(f64::max);
     html! {
         @if let Some(highest) = highest {
@@ -271,7 +271,7 @@ fn goodputs(comparison: &Comparison) -> Markup {
     }
 }
 
-fn services(comparison: &Comparison) -> Markup {
+fn services(comparison: &Comparison) -> Html {
     let served: Vec<(&str, &Service)> = comparison.services().collect();
     html! {
         @if !served.is_empty() {
@@ -289,7 +289,7 @@ fn services(comparison: &Comparison) -> Markup {
     }
 }
 
-fn outages(outages: &[Outage]) -> Markup {
+fn outages(outages: &[Outage]) -> Html {
     html! {
         @if !outages.is_empty() {
             div.wide {

@@ -262,6 +262,6 @@ mod tests {
         let answers: Vec<u64> = (0..10).map(|at| at * 10).chain([400, 410, 900]).collect();
         assert_eq!(windows_without_answers(&answers, 50, 500, 100), [(ms(90), ms(400))]);
         assert_eq!(windows_without_answers(&answers, 420, 800, 100), [(ms(420), ms(800))]);
-        assert!(windows_without_answers(&answers, 0, 80, 100).is_empty());
+        assert_eq!(windows_without_answers(&answers, 0, 80, 100), []);
     }
 }

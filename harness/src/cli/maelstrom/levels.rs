@@ -111,9 +111,8 @@ fn test_level(level: &Level, program: &std::path::Path, args: &Args) -> Result<E
     let style = Style::stdout();
     if verdict.valid == Valid::True && missed.is_empty() {
         let next = LEVELS.iter().skip_while(|other| other.name != level.name).nth(1);
-        let next = next.map_or_else(String::new, |next| {
-            format!(" Next: quorate maelstrom levels {}", next.name)
-        });
+        let next =
+            next.map_or_default(|next| format!(" Next: quorate maelstrom levels {}", next.name));
         outln!("{}{next}", style.verdict(Valid::True, &format!("Level {} passed.", level.name)));
         return Ok(ExitCode::SUCCESS);
     }
@@ -121,7 +120,7 @@ fn test_level(level: &Level, program: &std::path::Path, args: &Args) -> Result<E
     let has_hints = |name: &&str| level.hints.iter().any(|(anomaly, _)| anomaly == name);
     let goals = missed.iter().map(|(goal, _)| goal.hint());
     let found = verdict.anomaly_types.iter().map(String::as_str).chain(goals).find(has_hints);
-    let about = found.map_or_else(String::new, |anomaly| format!(" --anomaly {anomaly}"));
+    let about = found.map_or_default(|anomaly| format!(" --anomaly {anomaly}"));
     errln!("For a hint: quorate maelstrom levels {}{about} --hints 1", level.name);
     let valid = if verdict.valid == Valid::True { Valid::False } else { verdict.valid };
     Ok(exit_code(valid))

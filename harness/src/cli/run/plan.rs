@@ -149,7 +149,7 @@ fn bundled(
     let workload = args.workload.as_deref().unwrap_or(target.workloads[0]);
     let nodes = catalog::cluster_size(target.name, args.size()?, target.nodes)?;
     let bugs = target.bugs_named(&args.bugs)?;
-    let workload_options = target.bundled.map(|it| it.defaults(workload)).unwrap_or_default();
+    let workload_options = target.bundled.map_or_default(|it| it.defaults(workload));
     Ok(Plan { bugs, target_options, workload_options, ..Plan::new(target.name, workload, nodes) })
 }
 

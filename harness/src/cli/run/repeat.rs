@@ -81,7 +81,7 @@ impl Tally {
             summary::print(verdict, &done.history, Some((plan, &done.folder)), &[], 1);
         } else if format == Format::Text {
             let word = summary::word(verdict.valid, Style::default());
-            let why = verdict.why.as_ref().map_or_else(String::new, |why| format!("  {why}"));
+            let why = verdict.why.as_ref().map_or_default(|why| format!("  {why}"));
             outln!("{word:7}  {name}{why}");
         }
         let is_worst = self.worst.as_ref().is_none_or(|worst| verdict.valid < worst.valid);
@@ -149,7 +149,7 @@ pub(super) fn main(args: &Args, results: &mut ci::Results) -> Result<ExitCode> {
     let mut options = args.options.clone();
     let mut seed = options.seed.unwrap_or_else(random_seed);
     let mut tally = Tally::new();
-    let of = args.repeat.map_or_else(String::new, |runs| format!(" of {runs}"));
+    let of = args.repeat.map_or_default(|runs| format!(" of {runs}"));
     for run in 1..=args.repeat.unwrap_or(u32::MAX) {
         options.seed = Some(seed);
         let done = args.resolve(&options).and_then(|run| options.output.run(run));

@@ -331,7 +331,7 @@ mod tests {
         assert_eq!(spans("start kill pause kill start resume"), ["kill 1-4", "pause 2-5"]);
         assert_eq!(spans("kill-kv start-kv kill recover start"), ["kill-kv 0-1", "kill 2-3"]);
         assert_eq!(spans("stop-packet start-packet kill start stop"), ["packet 1-4", "kill 2-3"]);
-        assert!(spans("stop-db start-db stop-db start-db start").is_empty());
+        std::assert_matches!(spans("stop-db start-db stop-db start-db start")[..], []);
     }
 
     #[test]

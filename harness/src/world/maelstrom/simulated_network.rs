@@ -483,7 +483,7 @@ mod tests {
         };
         let ask = |node| network.ask(7, node, |_| Value::Null, Duration::from_mins(1));
         assert!(tokio::join!(ask(NodeId(1)), node).0.is_ok());
-        assert!(matches!(ask(NodeId(2)).await, Err(RpcError::Refused(_))));
+        std::assert_matches!(ask(NodeId(2)).await, Err(RpcError::Refused(_)));
         // A service answers a forwarded request directly.
         let node = async {
             inbox.recv().await;

@@ -56,7 +56,7 @@ fn polling_ends_at_the_deadline_and_faults_are_skipped() {
     assert!(world.poll(Nanos(0)).is_none(), "a time in the past does not wait");
     world.inject(&Action::End(FaultKind::Partition));
     let injected = world.poll(until);
-    assert!(matches!(injected, Some(WorldEvent::Injected(FaultOutcome::Skipped(_)))));
+    std::assert_matches!(injected, Some(WorldEvent::Injected(FaultOutcome::Skipped(_))));
     let nobody = send(&mut world, 7, Op::Read { key: "k".into() });
-    assert!(matches!(nobody, Outcome::Refused(_)), "{nobody:?}");
+    std::assert_matches!(nobody, Outcome::Refused(_));
 }

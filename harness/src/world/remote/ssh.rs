@@ -14,7 +14,7 @@ const NO_QUESTIONS: &str = "export SSH_ASKPASS=false SSH_ASKPASS_REQUIRE=force";
 /// power.
 pub(super) fn access(host: &str, has_disk: bool) -> Result<Access> {
     let (name, address) = host.split_once('=').map_or((host, None), |(name, ip)| (name, Some(ip)));
-    let address = address.map_or_else(String::new, |ip| format!(" --address {}", quote(ip)));
+    let address = address.map_or_default(|ip| format!(" --address {}", quote(ip)));
     let disk = if has_disk { " --disk" } else { "" };
     let agent = bootstrap(&format!("--ssh-connection \"$SSH_CONNECTION\"{address}{disk}"))?;
     // The login shell of the user may have another syntax.

@@ -137,7 +137,7 @@ async fn in_any_order_of_effects_messages_wait_for_the_syncs_before_them() {
 #[tokio::test]
 async fn a_failed_sync_stops_the_node_before_later_effects() {
     let (result, world) = run(Disk::Sync, 0, two_requests()).await;
-    assert!(matches!(result, Err(HostError::Journal(_))), "{result:?}");
+    std::assert_matches!(result, Err(HostError::Journal(_)));
     assert_eq!(world.replied(), [0u64; 0]);
     assert_eq!(world.outbox.len(), 1, "only the message that did not wait");
 }

@@ -162,7 +162,7 @@ impl RaftKv {
         let mut writers = self.txns.open.values().filter(|open| open.draft.has_written(key));
         let oldest =
             writers.find(|open| matches!(open.state, State::Active) || self.is_unapplied(open));
-        oldest.map_or_else(Vec::new, |open| open.draft.writes.clone())
+        oldest.map_or_default(|open| open.draft.writes.clone())
     }
 
     fn on_step(

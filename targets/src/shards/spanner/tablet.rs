@@ -295,7 +295,7 @@ mod tests {
         let config = Config { id: NodeId(1), members: Vec::new(), bugs: Vec::new(), options };
         let rules = Tablet::rules(&mut Reader::new(&config.options), &config);
         let (txn, time) = (txn(number), Some(number.cast_signed()));
-        assert!(matches!(prepare(tablet, number), Reply::Prepared(..)));
+        std::assert_matches!(prepare(tablet, number), Reply::Prepared(..));
         assert_eq!(tablet.decide(txn, time), time);
         tablet.apply(&Command::Finish { txn, time, forget }, Index(number), &rules);
     }
@@ -310,7 +310,7 @@ mod tests {
         assert_eq!(tablet.decide(txn(2), None), Some(2));
         assert_eq!(tablet.decide(txn(1), Some(1)), None, "it is too old to commit");
         assert_eq!(tablet.outcomes.state_of(txn(3)), TxnState::Ended(None));
-        assert!(matches!(prepare(&mut tablet, 3), Reply::Failed(_)), "a late copy runs again");
+        std::assert_matches!(prepare(&mut tablet, 3), Reply::Failed(_), "a late copy runs again");
     }
 
     #[test]

@@ -96,7 +96,7 @@ fn entry(index: Index, entry: &Entry<LogValue<Machine>>) -> String {
 fn node(node: &RaftKv) -> String {
     let (Status { role, term, leader, commit, .. }, raft) =
         (node.status(), node.replica.consensus());
-    let of = leader.filter(|_| !raft.is_leader()).map_or(String::new(), |it| format!(" of {it}"));
+    let of = leader.filter(|_| !raft.is_leader()).map_or_default(|it| format!(" of {it}"));
     let mut log = vec!["log".to_owned()];
     if raft.base() > Index(0) {
         log.push(format!("...{}@{}", raft.base(), raft.log().base_term()));

@@ -55,7 +55,7 @@ impl ScenarioNode for Stream {
             .map(|(_, epoch, in_sync)| format!(", leads in epoch {epoch} with {in_sync} in sync"));
         let records = list(log.all(), record);
         let consumed = self.group().positions().get(&0);
-        let consumed = consumed.map_or(String::new(), |end| format!(", consumed {end}"));
+        let consumed = consumed.map_or_default(|end| format!(", consumed {end}"));
         let leads: String = leads.collect();
         format!("log {{{records}}}, committed {}{leads}{consumed}", log.high())
     }

@@ -121,10 +121,10 @@ fn every_partition_shape_is_used_before_one_repeats() {
 #[test]
 fn a_single_node_can_be_killed_but_not_partitioned() {
     let plan = schedule(FaultKind::ALL, INTERVAL, RUN, &nodes(1), Seed(1));
-    assert!(of_kind(FaultKind::Partition, &plan).is_empty());
-    assert!(of_kind(FaultKind::Packet, &plan).is_empty());
+    assert_eq!(of_kind(FaultKind::Partition, &plan), []);
+    assert_eq!(of_kind(FaultKind::Packet, &plan), []);
     assert_eq!(of_kind(FaultKind::Kill, &plan).len(), 5);
-    assert!(schedule(&[], INTERVAL, RUN, &nodes(5), Seed(1)).is_empty());
+    assert_eq!(schedule(&[], INTERVAL, RUN, &nodes(5), Seed(1)), []);
 }
 
 #[test]

@@ -125,7 +125,7 @@ pub(super) fn range(key: &str, serializable: bool) -> Value {
 }
 
 fn range_of(key: &str, end: Option<&str>, serializable: bool) -> Value {
-    let end = end.map(name).unwrap_or_default();
+    let end = end.map_or_default(name);
     json!({"key": name(key), "range_end": end, "serializable": serializable})
 }
 
@@ -220,7 +220,7 @@ impl Gateway {
 
     /// Deletes a key or a range. Returns whether it found any.
     pub(super) async fn delete(&self, key: &str, end: Option<&str>) -> Result<bool, CallError> {
-        let range = json!({"key": name(key), "range_end": end.map(name).unwrap_or_default()});
+        let range = json!({"key": name(key), "range_end": end.map_or_default(name)});
         Ok(!matches!(&*self.post("kv/deleterange", &range).await?.deleted, "" | "0"))
     }
 

@@ -201,12 +201,12 @@ impl Files {
         &mut self,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
+        mode: fuser::Mode,
         make: impl FnOnce(&Path) -> io::Result<()>,
     ) -> io::Result<FileAttr> {
         let path = self.child(parent, name)?;
         make(&path)?;
-        fs::set_permissions(path, Permissions::from_mode(mode & 0o7777))?;
+        fs::set_permissions(path, Permissions::from_mode(mode.bits().into()))?;
         self.look_up(parent, name)
     }
 

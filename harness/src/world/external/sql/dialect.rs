@@ -25,7 +25,7 @@ pub type Rows = Vec<Vec<String>>;
 
 /// The reason why a statement has no result.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{message}{}", .state.as_ref().map(|it| format!(" (SQLSTATE {it})")).unwrap_or_default())]
+#[error("{message}{}", .state.as_ref().map_or_default(|it| format!(" (SQLSTATE {it})")))]
 pub struct SqlError {
     /// The message of the server or of the connection.
     pub message: String,

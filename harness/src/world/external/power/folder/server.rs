@@ -3,13 +3,13 @@
 
 use super::{Files, read};
 use fuser::{
-    BsdFileFlags, FileAttr, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
+    FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner, Mode,
     OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
-    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, SecurityContext, SetAttr, WriteFlags,
 };
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, OFlag, fallocate};
-use nix::sys::stat::{Mode, SFlag, mknod};
+use nix::sys::stat::{self, SFlag};
 use nix::sys::statvfs::fstatvfs;
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
@@ -18,7 +18,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, PermissionsExt, fchown, lchown, symlink};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 /// The kernel must not cache entries, because the inode number of a removed file is soon reused.
 const TTL: Duration = Duration::ZERO;
@@ -71,18 +71,8 @@ impl Filesystem for Server {
         &self,
         _: &Request,
         ino: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        atime: Option<TimeOrNow>,
-        mtime: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        SetAttr { mode, uid, gid, size, atime, mtime, .. }: SetAttr,
         _: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
         _: bool,
         reply: ReplyAttr,
     ) {
@@ -93,7 +83,7 @@ impl Filesystem for Server {
             }
             // An open file may have no name.
             let open = files.open.get(&ino);
-            if let Some(mode) = mode.map(|mode| Permissions::from_mode(mode & 0o7777)) {
+            if let Some(mode) = mode.map(|mode| Permissions::from_mode(mode.bits().into())) {
                 match open {
                     Some((file, _)) => file.set_permissions(mode)?,
                     None => fs::set_permissions(files.path(ino)?, mode)?,
@@ -128,14 +118,21 @@ impl Filesystem for Server {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        kind: FileType,
+        mode: Mode,
+        _: Mode,
         _: u32,
         _: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        let kind = SFlag::from_bits_truncate(mode & SFlag::S_IFMT.bits());
-        let make = |path: &Path| Ok(mknod(path, kind, Mode::from_bits_truncate(mode), 0)?);
+        let kind = match kind {
+            FileType::RegularFile => SFlag::S_IFREG,
+            FileType::NamedPipe => SFlag::S_IFIFO,
+            FileType::Socket => SFlag::S_IFSOCK,
+            _ => return reply.error(fuser::Errno::EPERM),
+        };
+        let make = |path: &Path| Ok(stat::mknod(path, kind, stat::Mode::empty(), 0)?);
         answer_entry(reply, self.lock().make(parent, name, mode, make));
     }
 
@@ -144,9 +141,10 @@ impl Filesystem for Server {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        mode: Mode,
+        _: Mode,
         _: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         answer_entry(reply, self.lock().make(parent, name, mode, |path| fs::create_dir(path)));
@@ -167,6 +165,7 @@ impl Filesystem for Server {
         name: &OsStr,
         target: &Path,
         _: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let mut files = self.lock();
@@ -200,11 +199,12 @@ impl Filesystem for Server {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
-        _: i32,
+        mode: Mode,
+        _: Mode,
+        _: OpenFlags,
         _: bool,
         _: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let mut files = self.lock();
@@ -290,10 +290,10 @@ impl Filesystem for Server {
         _: FileHandle,
         offset: u64,
         length: u64,
-        mode: i32,
+        mode: fuser::FallocateFlags,
         reply: ReplyEmpty,
     ) {
-        let how = FallocateFlags::from_bits_retain(mode);
+        let how = FallocateFlags::from_bits_retain(mode.bits());
         // Other modes change the content.
         if !FallocateFlags::FALLOC_FL_KEEP_SIZE.contains(how) {
             return reply.error(fuser::Errno::EOPNOTSUPP);
@@ -330,7 +330,7 @@ impl Filesystem for Server {
         {
             return reply.error(error.into());
         }
-        let listing = files.listings.get(&handle).map(Vec::as_slice).unwrap_or_default();
+        let listing = files.listings.get(&handle).map_or_default(Vec::as_slice);
         for (at, (ino, kind, name)) in listing.iter().enumerate().skip(offset as usize) {
             if reply.add(*ino, at as u64 + 1, *kind, name) {
                 break;
