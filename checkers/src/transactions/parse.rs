@@ -536,7 +536,7 @@ mod tests {
             [Value::Int(1), Value::Int(2)]
         );
         assert_eq!(second.key, *x);
-        std::assert_matches!(second.action, Action::Append(id) if table.value(id) == &Value::Int(3));
+        std::assert_matches!(second.action, Action::Append(id) if *table.value(id) == 3.into());
         assert_eq!(table.ops(TxnId(1))[0].action, Action::Read(super::super::ValueId::NIL));
         assert_eq!(table.ops(TxnId(2))[0].action, Action::ReadUnknown);
         assert_eq!(table.txn(TxnId(2)).outcome, Outcome::Info);

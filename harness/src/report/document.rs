@@ -21,6 +21,7 @@ pub(crate) fn render(
          form-action 'none'",
         embed::csp_hash(style)
     );
+    let raw = |text: &str| Html::from_already_escaped(text.to_owned());
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -33,11 +34,11 @@ pub(crate) fn render(
                 meta name="generator" content={ "quorate " (text::label(version)) };
                 title { (text::visible(title)) }
                 link rel="icon" href="data:,";
-                style { (Html::from_already_escaped(style.to_owned())) }
+                style { (raw(style)) }
             }
             body {
                 (body)
-                @if let Some(script) = script { script { (Html::from_already_escaped(script.to_owned())) } }
+                @if let Some(script) = script { script { (raw(script)) } }
             }
         }
     }
