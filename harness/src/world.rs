@@ -217,6 +217,7 @@ pub fn open(
                 StartError::Cluster(_) | StartError::FirstOperation(_) => {
                     usage_error(with_sources(&error))
                 }
+                StartError::Machine(error) => error,
                 error => anyhow::Error::new(error),
             })?)
         }

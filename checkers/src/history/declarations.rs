@@ -207,7 +207,9 @@ impl History {
     pub fn has_late_init(&self) -> bool {
         let inits = self.events().iter().take_while(|event| event.process() == Process::Nemesis);
         let inits = inits.filter(|event| event.f().as_str() == "init");
-        let matters = |_: &_| self.declared(INITIAL).is_some() || self.verbs().contains("transfer");
+        let may_be_bank =
+            || self.verbs().contains("transfer") || self.ops().all(|op| op.verb() == "read");
+        let matters = |_: &_| self.declared(INITIAL).is_some() || may_be_bank();
         inits.max_by_key(|it| it.recorded_time()).filter(matters).is_some_and(|end| {
             self.ops().any(|op| self.may_end_after(end, op.invoke.recorded_time()))
         })

@@ -189,6 +189,20 @@ pub(super) fn malformed(op: &OpView<'_>, findings: &mut Findings) {
     findings.give_up(format!("the argument or the result of event {index} is malformed"));
 }
 
+/// Returns the entries for the revision of a change.
+fn of_revision<'m, 'a, T>(
+    all: &'m BTreeMap<Change<'a>, T>,
+    change: Change<'a>,
+) -> Vec<(&'m Change<'a>, &'m T)> {
+    let is_same = move |it: &(&Change<'_>, _)| it.0.0 == change.0;
+    let below = all.range(..change).rev().take_while(is_same);
+    below.chain(all.range(change..).take_while(is_same)).collect()
+}
+
+fn asked(put: OpView<'_>) -> Vec<Pair<'_>> {
+    pairs(put.input()).unwrap_or_default()
+}
+
 /// Returns the pairs that a put wrote.
 fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
     value.as_list()?.iter().map(Value::as_pair).collect()
@@ -283,7 +297,6 @@ impl<'a> Store<'a> {
             let process = by.process();
             format!("The watch of client {process} reported change {revision} of {key} to {value}")
         };
-        let asked = |put: &OpView<'a>| pairs(put.input()).unwrap_or_default();
         let rival = self.rivals.get(&change).filter(|(other, _)| *other != value);
         if let Some((known, shown_by)) = rival.or(self.changes.get(&change)) {
             if *known != value {
@@ -298,7 +311,7 @@ impl<'a> Store<'a> {
             return;
         }
         if let Some(put) = self.puts.get(&revision) {
-            if put.output().is_none() && asked(put).contains(&(key, value)) {
+            if put.output().is_none() && asked(*put).contains(&(key, value)) {
                 self.changes.insert(change, (value, *put));
                 return;
             }
@@ -323,19 +336,21 @@ impl<'a> Store<'a> {
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
-            if crashed.iter().all(|it| it.input() == put.input()) {
+            let seen = of_revision(&self.changes, change);
+            let lacking = |put: &OpView<'a>| {
+                let all = asked(*put);
+                seen.iter().find(|(other, (wrote, _))| !all.contains(&(other.1, *wrote)))
+            };
+            if let Some(((_, other), (wrote, shown_by))) = lacking(&put)
+                && crashed.iter().all(|it| lacking(it).is_some())
+            {
+                let rest = if seen.len() > 1 { " and the other changes" } else { "" };
+                findings.add("unexpected-change", [put, *shown_by, by], || {
+                    format!("{}, but no put wrote this with {wrote} for {other}{rest}.", what())
+                });
+            } else if crashed.iter().all(|it| it.input() == put.input()) {
                 // Only this put or its retry made the change, so the other changes are known too.
-                let (all, is_same) = (asked(&put), |it: &(&Change<'_>, _)| it.0.0 == revision);
-                let below = self.changes.range(..change).rev().take_while(is_same);
-                let mut seen = below.chain(self.changes.range(change..).take_while(is_same));
-                match seen.find(|(other, (wrote, _))| !all.contains(&(other.1, *wrote))) {
-                    Some(((_, other), (wrote, shown_by))) => {
-                        findings.add("unexpected-change", [put, *shown_by, by], || {
-                            format!("{}, but no put wrote this with {wrote} for {other}.", what())
-                        });
-                    }
-                    None => self.assign(change, put),
-                }
+                self.assign(change, put);
             }
         }
         self.changes.insert(change, (value, by));
@@ -344,7 +359,7 @@ impl<'a> Store<'a> {
     /// Adds the changes of a put of unknown outcome, of which a watch has reported one.
     fn assign(&mut self, (revision, key): Change<'a>, put: OpView<'a>) {
         self.puts.insert(revision, put);
-        for pair in pairs(put.input()).unwrap_or_default() {
+        for pair in asked(put) {
             let is_new = pair.0 != key && !self.changes.contains_key(&(revision, pair.0));
             self.attempts.entry(pair).or_default().used += usize::from(is_new);
             let may_be_skipped = self.has_noops && self.may_have_held(pair, revision);

@@ -500,11 +500,13 @@ fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
             sources.entry(given).or_default().push_back(op.position);
         }
     }
-    // A stale read of such a list found the earliest sources. With the latest, it seems reordered.
-    let only_grows = kind == ModelKind::AppendList && history.ops().all(|op| op.verb() != "write");
+    // A stale read of a list found the earliest sources. With the latest, it seems reordered.
+    let grows = matches!(kind, ModelKind::AppendList | ModelKind::GrowOnlySet);
+    let is_reset = grows && history.ops().skip(1).any(|op| op.verb() == "write");
     for found in last.iter().flat_map(|last| contents(last, kind, false)) {
         let own = sources.entry(found).or_default();
-        let earliest = if only_grows { own.pop_front() } else { None };
+        let count = if is_reset { own.len() } else { own.len().min(grows.into()) };
+        let earliest: Vec<_> = own.drain(..count).collect();
         // Without an earlier write of its value, a stale read would seem to be fractured.
         let is_over = |at: &usize| last.is_some_and(|last| history.op(*at).precedes(&last));
         let earlier =

@@ -273,6 +273,11 @@ impl Table {
         self.begin(session, txn.outcome, txn.invoke, txn.complete);
     }
 
+    /// Moves a transaction to another session.
+    pub(super) fn set_session(&mut self, id: TxnId, session: Session) {
+        self.txns[id.0 as usize].session = session;
+    }
+
     /// Gives a transaction a session of its own.
     pub(super) fn leave_session(&mut self, id: TxnId) {
         let process = self.process(self.txn(id).session);

@@ -21,7 +21,7 @@ use super::registers::{Node, Read, ReadsFrom, Write};
 use super::shape::table_of;
 use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload, parse};
 use crate::history::{EventType, EventView, History};
-use crate::value::Number;
+use crate::value::{Number, Value};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, Value as Json, json};
 use std::cell::{LazyCell, OnceCell};
@@ -70,11 +70,12 @@ pub fn has_timestamps(history: &History) -> bool {
 /// Checks a history by its timestamps; with `sessions`, snapshots must also include the earlier
 /// transactions of their session. What remains open without timestamps is left to other checkers.
 pub fn check(history: &History, sessions: bool) -> CheckerReport {
-    let table = match table_of(history, Workload::Register) {
+    let mut table = match table_of(history, Workload::Register) {
         Ok(table) if table.is_empty() => return CheckerReport::unknown(NO_TRANSACTIONS.into()),
         Ok(table) => table,
         Err(why) => return CheckerReport::unknown(why),
     };
+    let databases = split_sessions(history, &mut table);
     let times = times(history, &table);
     let mut replay = Replay::new(&table);
     for moment @ (_, kind, id) in moments(&table, &times) {
@@ -86,7 +87,7 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
         }
     }
     if sessions {
-        replay.sessions(&times);
+        replay.sessions(&times, &databases);
     }
     if replay.count == 0 && (replay.unsure > 0 || (sessions && times.missing > 0)) {
         let registers = ReadsFrom::new(&table);
@@ -101,7 +102,24 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
         }
     }
     replay.unsure += parse::skipped(history, Workload::Register).count();
+    replay.unsure += usize::from(sessions && databases.iter().any(|it| *it != databases[0]));
     replay.report(&times, sessions)
+}
+
+/// Gives a client its own session at each database, because each may count its own timestamps.
+/// Returns the database of each transaction: the key of its operation.
+fn split_sessions<'a>(history: &'a History, table: &mut Table) -> Vec<Option<&'a Value>> {
+    let database = |id| history.op_at(table.txn(id).complete.or(table.txn(id).invoke)?)?.key();
+    let databases: Vec<_> = table.ids().map(database).collect();
+    let mut parts = BTreeMap::new();
+    for (at, key) in databases.iter().enumerate().filter(|(_, key)| key.is_some()) {
+        let id = TxnId(at as u32);
+        let old = table.txn(id).session;
+        let new = parts.entry((old.0, key));
+        let new = *new.or_insert_with(|| table.add_session(table.process(old)));
+        table.set_session(id, new);
+    }
+    databases
 }
 
 fn has(event: EventView<'_>, name: &str) -> bool {
@@ -362,17 +380,19 @@ impl<'t> Replay<'t> {
     }
 
     /// Checks that the snapshots of a session include its own earlier transactions.
-    fn sessions(&mut self, times: &Times) {
+    fn sessions(&mut self, times: &Times, databases: &[Option<&Value>]) {
         let mut last: Vec<Option<(TxnId, i128)>> = vec![None; self.table.sessions()];
         let commits = LazyCell::new(|| {
-            times.of.iter().flatten().filter_map(|(_, commit)| *commit).collect::<BTreeSet<i128>>()
+            let all = databases.iter().zip(&times.of);
+            all.filter_map(|(key, times)| Some((*key, (*times)?.1?))).collect::<BTreeSet<_>>()
         });
         for id in self.table.ids() {
             let Some((start, commit)) = times.of[id.0 as usize] else { continue };
             let session = self.table.txn(id).session.0 as usize;
             // Without a commit between them, two timestamps name the same snapshot.
             let is_same = |before: i128| {
-                commits.range(start + 1..=before).next().is_none()
+                let key = databases[id.0 as usize];
+                commits.range((key, start + 1)..=(key, before)).next().is_none()
                     && commit.is_none_or(|at| at > before)
             };
             let later = last[session].filter(|(_, before)| *before > start);

@@ -116,6 +116,17 @@ fn files_and_folders_work_after_their_removal() {
 }
 
 #[test]
+fn a_data_folder_that_was_replaced_cannot_lose_power() {
+    let Some(bench) = bench_with(&["redis-server"]) else { return };
+    let target = "client = 'redis://{ip}:6379'
+        setup = 'rm -rf {data}; mkdir {data}'
+        start = 'redis-server --bind {ip} --protected-mode no --dir {data}'";
+    std::fs::write(bench.folder.path().join("r.toml"), target).unwrap();
+    let ran = bench.as_ordinary_user("run r.toml --nodes 1 --nemesis power -t 1", "666");
+    assert!(ran.expect(254).stderr.contains("has replaced {data}"), "{}", ran.stderr);
+}
+
+#[test]
 fn missing_requirements_for_power_cuts_are_explained() {
     if !nix::unistd::geteuid().is_root() {
         report("only root can take the device away");

@@ -361,7 +361,10 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
         drafts[at].f = UNTIMED.into();
     }
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
-    placed.sort_by_key(|((time, rank), _)| (*time, if are_ordered { 0 } else { *rank }));
+    // A request that begins at the time of the final phase may have preceded it.
+    placed.sort_by_key(|((time, rank), draft)| {
+        (*time, draft.f.as_str() == FINAL_PHASE, if are_ordered { 0 } else { *rank })
+    });
     drafts.extend(placed.into_iter().map(|(_, draft)| draft));
     notes.add("the order of the lines hides overlaps, so events were sorted by time");
     has_ties

@@ -15,6 +15,7 @@ use crate::plan::Plan;
 use crate::plan::remote::Site;
 use crate::sync::locked;
 use crate::terminal::output;
+use crate::usage::usage_error;
 use crate::world::WorldEvent;
 use crate::world::cluster::{logs, node_folder};
 use crate::world::network::Links;
@@ -263,9 +264,15 @@ impl Deployment {
     }
 
     /// Syncs all disks, so that the data written so far survives every power cut.
-    pub fn sync_disks(&self) -> io::Result<()> {
-        self.fleet().map_or(Ok(()), |fleet| fleet.sync_disks()).map_err(io::Error::other)?;
-        self.0.disks.values().try_for_each(Disk::sync)
+    /// Fails if a command has moved `{data}` off its disk.
+    pub fn sync_disks(&self) -> Result<()> {
+        let is_replaced = |place: &Place| !Path::new(&place.data).is_symlink();
+        if !self.0.disks.is_empty() && self.0.places.iter().any(is_replaced) {
+            let why = "a command has replaced {data}, so it cannot lose power; use rm -rf {data}/*";
+            return Err(usage_error(why));
+        }
+        self.fleet().map_or(Ok(()), |fleet| fleet.sync_disks())?;
+        Ok(self.0.disks.values().try_for_each(Disk::sync)?)
     }
 
     /// Returns a supervisor with these flags for a command of a node.
