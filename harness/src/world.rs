@@ -23,7 +23,7 @@ pub mod switch;
 mod target_file;
 
 use crate::plan::Plan;
-use crate::plan::nemesis::{Action, FaultOutcome};
+use crate::plan::nemesis::{Action, FaultKind, FaultOutcome};
 use crate::plan::subject::Subject;
 use crate::run::link_traffic::LinkTraffic;
 use crate::run::messages::Message;
@@ -204,7 +204,10 @@ pub fn open(
         Subject::External(file, options) => {
             let (file, options) = (*file.clone(), options.clone());
             let deployment = match file.site.clone() {
-                None => Deployment::new(file, options, &plan.members(), folder, plan.seed)?,
+                None => {
+                    let power = plan.faults().contains(&FaultKind::Power);
+                    Deployment::new(file, options, &plan.members(), folder, plan.seed, power)?
+                }
                 Some(site) => {
                     Deployment::remote(&site, file, options, plan, folder).map_err(|it| {
                         if it.is::<StartError>() { it } else { usage_error(format!("{it:#}")) }

@@ -19,9 +19,9 @@
 
 use super::registers::{Node, Read, ReadsFrom, Write};
 use super::shape::table_of;
-use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload, parse};
+use super::{Action, KeyId, Outcome, Table, Txn, TxnId, ValueId, Workload, parse};
 use crate::history::{EventType, EventView, History};
-use crate::value::{Number, Value};
+use crate::value::Number;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, Value as Json, json};
 use std::cell::{LazyCell, OnceCell};
@@ -52,6 +52,8 @@ const STARTS: u8 = 2;
 #[derive(Default)]
 struct Times {
     of: Vec<Option<(i128, Option<i128>)>>,
+    /// The number of each transaction's database.
+    databases: Vec<usize>,
     /// The number of committed transactions without timestamps.
     missing: usize,
     /// One of them that has something else than an integer as a timestamp.
@@ -59,6 +61,13 @@ struct Times {
     /// Writes of transactions without timestamps that may have committed. A read of them is left
     /// to `rewind`.
     doubtful: BTreeSet<(KeyId, ValueId)>,
+}
+
+impl Times {
+    /// Returns whether these are two transactions of the same database.
+    fn are_rivals(&self, one: TxnId, other: TxnId) -> bool {
+        one != other && self.databases[one.0 as usize] == self.databases[other.0 as usize]
+    }
 }
 
 /// Returns whether any committed transaction has the timestamp of its snapshot.
@@ -76,7 +85,7 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
         Err(why) => return CheckerReport::unknown(why),
     };
     let databases = split_sessions(history, &mut table);
-    let times = times(history, &table);
+    let times = Times { databases, ..times(history, &table) };
     let mut replay = Replay::new(&table);
     for moment @ (_, kind, id) in moments(&table, &times) {
         if kind != COMMITS {
@@ -87,7 +96,7 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
         }
     }
     if sessions {
-        replay.sessions(&times, &databases);
+        replay.sessions(&times);
     }
     if replay.count == 0 && (replay.unsure > 0 || (sessions && times.missing > 0)) {
         let registers = ReadsFrom::new(&table);
@@ -102,24 +111,27 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
         }
     }
     replay.unsure += parse::skipped(history, Workload::Register).count();
-    replay.unsure += usize::from(sessions && databases.iter().any(|it| *it != databases[0]));
+    replay.unsure += usize::from(sessions && times.databases.contains(&1));
     replay.report(&times, sessions)
 }
 
 /// Gives a client its own session at each database, because each may count its own timestamps.
-/// Returns the database of each transaction: the key of its operation.
-fn split_sessions<'a>(history: &'a History, table: &mut Table) -> Vec<Option<&'a Value>> {
-    let database = |id| history.op_at(table.txn(id).complete.or(table.txn(id).invoke)?)?.key();
-    let databases: Vec<_> = table.ids().map(database).collect();
-    let mut parts = BTreeMap::new();
-    for (at, key) in databases.iter().enumerate().filter(|(_, key)| key.is_some()) {
-        let id = TxnId(at as u32);
-        let old = table.txn(id).session;
-        let new = parts.entry((old.0, key));
-        let new = *new.or_insert_with(|| table.add_session(table.process(old)));
-        table.set_session(id, new);
-    }
-    databases
+/// Returns the number of each transaction's database, which the key of its operation names.
+fn split_sessions(history: &History, table: &mut Table) -> Vec<usize> {
+    let (mut numbers, mut sessions) = (BTreeMap::new(), BTreeMap::new());
+    let ids: Vec<_> = table.ids().collect();
+    let split = |id| {
+        let Txn { invoke, complete, session, .. } = *table.txn(id);
+        let key = complete.or(invoke).and_then(|at| history.op_at(at)?.key());
+        if key.is_some() {
+            let add = || table.add_session(table.process(session));
+            let own = *sessions.entry((session.0, key)).or_insert_with(add);
+            table.set_session(id, own);
+        }
+        let next = numbers.len();
+        *numbers.entry(key).or_insert(next)
+    };
+    ids.into_iter().map(split).collect()
 }
 
 fn has(event: EventView<'_>, name: &str) -> bool {
@@ -229,7 +241,7 @@ fn rewind(registers: &ReadsFrom<'_>, times: &Times, sessions: bool) -> Result<()
     for group in moments.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)).chain([&[][..]]).rev() {
         for &(time, kind, id) in group {
             let node = nodes[nodes.partition_point(|node| registers.row(*node) < id)];
-            let is_exact = kind != STEP || group.len() == 1;
+            let is_exact = kind != STEP || !group.iter().any(|it| times.are_rivals(it.2, id));
             // The next writer may share the timestamp of a snapshot, or of writers that tie.
             let floor = Some((time, if kind == STEP && is_exact { STEP } else { COMMITS }));
             let end = registers.session_nodes(registers.session(node)).end as usize;
@@ -380,10 +392,10 @@ impl<'t> Replay<'t> {
     }
 
     /// Checks that the snapshots of a session include its own earlier transactions.
-    fn sessions(&mut self, times: &Times, databases: &[Option<&Value>]) {
+    fn sessions(&mut self, times: &Times) {
         let mut last: Vec<Option<(TxnId, i128)>> = vec![None; self.table.sessions()];
         let commits = LazyCell::new(|| {
-            let all = databases.iter().zip(&times.of);
+            let all = times.databases.iter().zip(&times.of);
             all.filter_map(|(key, times)| Some((*key, (*times)?.1?))).collect::<BTreeSet<_>>()
         });
         for id in self.table.ids() {
@@ -391,7 +403,7 @@ impl<'t> Replay<'t> {
             let session = self.table.txn(id).session.0 as usize;
             // Without a commit between them, two timestamps name the same snapshot.
             let is_same = |before: i128| {
-                let key = databases[id.0 as usize];
+                let key = times.databases[id.0 as usize];
                 commits.range((key, start + 1)..=(key, before)).next().is_none()
                     && commit.is_none_or(|at| at > before)
             };

@@ -27,8 +27,14 @@ impl Server {
         options: BTreeMap<String, String>,
     ) -> Result<Server> {
         let folder = Scratch::new()?;
-        let deployment =
-            Deployment::new(target.file.clone(), options, &[NodeId(1)], folder.path(), Seed(0))?;
+        let deployment = Deployment::new(
+            target.file.clone(),
+            options,
+            &[NodeId(1)],
+            folder.path(),
+            Seed(0),
+            false,
+        )?;
         let (exits, _) = mpsc::unbounded_channel();
         // A worker thread starts the node, because the node dies with the thread that started it.
         let launch = deployment.clone();

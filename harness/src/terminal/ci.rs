@@ -51,6 +51,8 @@ pub fn report<T>(
 ) -> Result<T> {
     let is_printed = junit.is_some_and(output::is_stdout);
     ensure!(!is_printed, usage_error("--junit needs a file, because the verdict goes to stdout"));
+    let may_be_plan = junit.and_then(Path::extension).is_some_and(|it| it == "json");
+    ensure!(!may_be_plan, usage_error("--junit writes XML; name a file such as junit.xml"));
     let mut results = Results::default();
     let is_replaced = |it: &&Path| !output::is_descriptor(it) && (!it.exists() || it.is_file());
     if let Some(path) = junit.filter(is_replaced) {

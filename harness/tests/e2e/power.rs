@@ -119,11 +119,13 @@ fn files_and_folders_work_after_their_removal() {
 fn a_data_folder_that_was_replaced_cannot_lose_power() {
     let Some(bench) = bench_with(&["redis-server"]) else { return };
     let target = "client = 'redis://{ip}:6379'
-        setup = 'rm -rf {data}; mkdir {data}'
         start = 'redis-server --bind {ip} --protected-mode no --dir {data}'";
-    std::fs::write(bench.folder.path().join("r.toml"), target).unwrap();
-    let ran = bench.as_ordinary_user("run r.toml --nodes 1 --nemesis power -t 1", "666");
-    assert!(ran.expect(254).stderr.contains("has replaced {data}"), "{}", ran.stderr);
+    for setup in ["rm -rf {data}; mkdir {data}", "ln -sfn $PWD {data}"] {
+        let file = format!("{target}\nsetup = '{setup}'");
+        std::fs::write(bench.folder.path().join("r.toml"), file).unwrap();
+        let ran = bench.as_ordinary_user("run r.toml --nodes 1 --nemesis power -t 1", "666");
+        assert!(ran.expect(254).stderr.contains("has replaced {data}"), "{}", ran.stderr);
+    }
 }
 
 #[test]

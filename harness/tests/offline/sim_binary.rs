@@ -509,6 +509,7 @@ fn mistakes_are_named_without_passwords() {
     assert!(stderr("new --example outbx").contains("did you mean `outbox`?"));
     assert_eq!(stderr("new --example mine"), "");
     assert!(stderr("run null --junit -").contains("needs a file"));
+    assert!(stderr("regress plan.json --junit plan.json").contains("writes XML"));
     let twice = stderr("run redis --target-opt password=hunter1 --target-opt password=hunter2");
     assert!(twice.contains("twice") && !twice.contains("hunter"), "{twice}");
     for command in ["node --id n1 --data d", "regress --junit r.xml", "new x --like", "list bugs"] {

@@ -148,15 +148,18 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
             .any(|(a, b)| drafts[b].index.map(|it| it + 1) < drafts[a].index)
             || blocks == 2
             || blocks == 3 && !is_skewed(drafts);
+        let was_sorted = drafts.iter().filter_map(|it| it.time).filter(|it| it.0 > 0).is_sorted();
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
         // If only faults lack a fitting index, times place them.
         let is_ordered = has_rising_indices(drafts) && !is_numbered(drafts);
-        let has_ties = !is_ordered && merge_by_time(drafts, false, notes);
+        let mut has_ties = !is_ordered && merge_by_time(drafts, false, notes);
         if is_ordered {
             place_faults(drafts, is_concatenated, notes);
         }
+        let is_merged = is_ordered && is_concatenated || drafts.is_sorted_by_key(|it| it.time);
+        has_ties |= !was_sorted && is_merged && !is_numbered(drafts) && begin_final_phase(drafts);
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
@@ -179,6 +182,17 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         set_field(&mut declared, EXCERPT, Some(true.into()));
     }
     declared
+}
+
+/// Lets the final phase begin before all operations with its time, and returns whether there are
+/// any. A violation must then remain in the other order, too.
+fn begin_final_phase(drafts: &mut [Draft]) -> bool {
+    let is_mark = |it: &Draft| it.f.as_str() == FINAL_PHASE;
+    let mut ties = drafts.chunk_by_mut(|a, b| a.time.is_some() && a.time == b.time);
+    ties.find(|tied| tied.iter().any(is_mark)).is_some_and(|tied| {
+        tied.sort_by_key(|draft| !is_fault(draft));
+        tied.iter().any(|draft| draft.kind == EventType::Invoke && !is_fault(draft))
+    })
 }
 
 /// Returns whether the times of the clients go back, other than to the 0 of a timeout.
@@ -361,10 +375,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
         drafts[at].f = UNTIMED.into();
     }
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
-    // A request that begins at the time of the final phase may have preceded it.
-    placed.sort_by_key(|((time, rank), draft)| {
-        (*time, draft.f.as_str() == FINAL_PHASE, if are_ordered { 0 } else { *rank })
-    });
+    placed.sort_by_key(|((time, rank), _)| (*time, if are_ordered { 0 } else { *rank }));
     drafts.extend(placed.into_iter().map(|(_, draft)| draft));
     notes.add("the order of the lines hides overlaps, so events were sorted by time");
     has_ties

@@ -184,6 +184,7 @@ impl Deployment {
         members: &[NodeId],
         folder: &Path,
         seed: Seed,
+        loses_power: bool,
     ) -> Result<Deployment> {
         let epoch = std::time::Instant::now();
         let (ips, network): (Vec<_>, _) = if file.starts_nodes() && namespace::is_entered() {
@@ -197,7 +198,7 @@ impl Deployment {
         let mut inner = Inner::new(file, options, members, folder, network, epoch)?;
         for (node, ip) in members.iter().zip(ips) {
             let data = node_folder(folder, *node).join("data");
-            if inner.file.starts_nodes() && power::is_possible() {
+            if loses_power && inner.file.starts_nodes() && power::is_possible() {
                 inner.disks.insert(*node, Disk::new(&data)?);
             }
             let link = inner.shell.create_folder(&data);
@@ -266,7 +267,10 @@ impl Deployment {
     /// Syncs all disks, so that the data written so far survives every power cut.
     /// Fails if a command has moved `{data}` off its disk.
     pub fn sync_disks(&self) -> Result<()> {
-        let is_replaced = |place: &Place| !Path::new(&place.data).is_symlink();
+        let is_replaced = |place: &Place| {
+            let disk = node_folder(self.folder(), NodeId(place.number)).join("data");
+            Path::new(&place.data).canonicalize().ok() != disk.canonicalize().ok()
+        };
         if !self.0.disks.is_empty() && self.0.places.iter().any(is_replaced) {
             let why = "a command has replaced {data}, so it cannot lose power; use rm -rf {data}/*";
             return Err(usage_error(why));
