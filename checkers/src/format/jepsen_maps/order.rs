@@ -159,7 +159,8 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
             place_faults(drafts, is_concatenated, notes);
         }
         let is_merged = is_ordered && is_concatenated || drafts.is_sorted_by_key(|it| it.time);
-        has_ties |= !was_sorted && is_merged && !is_numbered(drafts) && begin_final_phase(drafts);
+        let is_open = !was_sorted || declared.contains(&(TIES.into(), Value::Bool(true)));
+        has_ties |= is_open && is_merged && begin_final_phase(drafts);
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
@@ -187,7 +188,9 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
 /// Lets the final phase begin before all operations with its time, and returns whether there are
 /// any. A violation must then remain in the other order, too.
 fn begin_final_phase(drafts: &mut [Draft]) -> bool {
-    let is_mark = |it: &Draft| it.f.as_str() == FINAL_PHASE;
+    let indices_rise = drafts.iter().filter_map(|it| it.index).is_sorted_by(|a, b| a < b);
+    let is_mark =
+        |it: &Draft| it.f.as_str() == FINAL_PHASE && !(indices_rise && it.index.is_some());
     let mut ties = drafts.chunk_by_mut(|a, b| a.time.is_some() && a.time == b.time);
     ties.find(|tied| tied.iter().any(is_mark)).is_some_and(|tied| {
         tied.sort_by_key(|draft| !is_fault(draft));
