@@ -196,7 +196,9 @@ fn unanswered_requests<'a>(
     let is_run = history.is_run();
     // The operation `crash` ends a client and sends no request.
     let is_final = |op: &OpView<'_>| op.invoke.index > begun.index && op.f().as_str() != "crash";
-    let finals = || history.ops().filter(is_final);
+    let has_ties = history.declared(crate::history::TIES) == Some(&true.into());
+    let may_count = |op: &OpView<'_>| has_ties && op.invoke.time() == begun.time() && is_answer(op);
+    let finals = || history.ops().filter(|op| is_final(op) || may_count(op));
     for op in finals() {
         let (node, last) = (final_phase::node(&op), op.invoke.index);
         // Without a key, the argument identifies the request.

@@ -159,8 +159,7 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
             place_faults(drafts, is_concatenated, notes);
         }
         let is_merged = is_ordered && is_concatenated || drafts.is_sorted_by_key(|it| it.time);
-        let is_open = !was_sorted || declared.contains(&(TIES.into(), Value::Bool(true)));
-        has_ties |= is_open && is_merged && begin_final_phase(drafts);
+        has_ties |= !was_sorted && is_merged && begin_final_phase(drafts);
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
