@@ -23,7 +23,7 @@ runs:
         hash=$(find Cargo.* checkers examples harness targets workloads -type f | LC_ALL=C sort | xargs cat | shasum -a 256 | cut -c1-16)
         echo "key=quorate-$RUNNER_OS-$RUNNER_ARCH-${ImageOS:-}-$hash" >>"$GITHUB_OUTPUT"
     - id: cache
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v6
       with:
         path: ~/.quorate
         key: ${{ steps.source.outputs.key }}
@@ -47,7 +47,7 @@ runs:
         fi
     # Saved at once, because the cache is also needed if the test fails.
     - if: steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v6
       with:
         path: ~/.quorate
         key: ${{ steps.source.outputs.key }}
@@ -62,7 +62,7 @@ runs:
         ~/.quorate/bin/quorate run "${arguments[@]}"
     - if: failure()
       id: reports
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: quorate-${{ github.job }}-${{ strategy.job-index }}
         path: |

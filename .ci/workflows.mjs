@@ -41,13 +41,13 @@ tool('cargo', `[ -f "$5/Cargo.toml" ] && cp ${binary} ~/.quorate/bin/quorate && 
 
 // What the actions of others do.
 const others = {
-  'actions/cache/restore@v4': () => {
+  'actions/cache/restore@v6': () => {
     if (!existsSync(cache)) return {};
     cpSync(cache, `${home}/.quorate`, { recursive: true });
     return { 'cache-hit': 'true' };
   },
-  'actions/cache/save@v4': () => cpSync(`${home}/.quorate`, cache, { recursive: true }),
-  'actions/upload-artifact@v4': ({ path }, folder) => {
+  'actions/cache/save@v6': () => cpSync(`${home}/.quorate`, cache, { recursive: true }),
+  'actions/upload-artifact@v7': ({ path }, folder) => {
     const { stdout } = spawnSync('bash', ['-c', `ls ${path.split('\n').join(' ')}`], { cwd: folder, encoding: 'utf8' });
     return { files: stdout, 'artifact-url': stdout && 'https://github.example/artifact' };
   },
