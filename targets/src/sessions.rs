@@ -17,11 +17,6 @@ use std::collections::BTreeMap;
 
 /// The session table, with responses of type `R`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(
-    from = "SavedSessions<R>",
-    into = "SavedSessions<R>",
-    bound(serialize = "R: Clone + Serialize", deserialize = "R: Deserialize<'de>")
-)]
 pub struct Sessions<R> {
     clients: BTreeMap<u64, LastRequest<R>>,
     /// Client IDs in the order in which their last requests were recorded.
@@ -37,13 +32,6 @@ struct LastRequest<R> {
     /// Its position in the order of all last requests.
     position: u64,
     response: R,
-}
-
-/// The form on disk, without `order`, which follows from the rest.
-#[derive(Serialize, Deserialize)]
-struct SavedSessions<R> {
-    clients: Vec<(u64, LastRequest<R>)>,
-    forgotten: Option<u64>,
 }
 
 /// The state of a request according to the session table.
@@ -95,19 +83,6 @@ impl<R> Sessions<R> {
             self.clients.remove(&client);
             self.forgotten = self.forgotten.max(Some(client));
         }
-    }
-}
-
-impl<R> From<SavedSessions<R>> for Sessions<R> {
-    fn from(SavedSessions { clients, forgotten }: SavedSessions<R>) -> Sessions<R> {
-        let order = clients.iter().map(|(client, last)| (last.position, *client)).collect();
-        Sessions { clients: clients.into_iter().collect(), order, forgotten }
-    }
-}
-
-impl<R> From<Sessions<R>> for SavedSessions<R> {
-    fn from(Sessions { clients, forgotten, .. }: Sessions<R>) -> SavedSessions<R> {
-        SavedSessions { clients: clients.into_iter().collect(), forgotten }
     }
 }
 

@@ -236,8 +236,6 @@ pub struct Stream {
     last_heard: BTreeMap<NodeId, u64>,
     /// The beat at which this node became the leader of the controller.
     controls_since: Option<u64>,
-    /// The number of requests to the controller.
-    commands: u64,
     /// Whether a sync was put off (bugs `lazy-flush` and `last-one-standing`).
     late_sync: bool,
 }
@@ -288,7 +286,6 @@ impl Node for Stream {
             beats: 0,
             last_heard: BTreeMap::new(),
             controls_since: None,
-            commands: 0,
             late_sync: false,
         })
     }
@@ -385,9 +382,7 @@ impl Stream {
 
     /// Sends a request to the controller. It may get lost; callers retry if necessary.
     fn send_command(&mut self, command: ControllerCommand, cx: &mut Context<'_, Stream>) {
-        self.commands += 1;
-        let id = RequestId(self.commands);
-        self.step_controller(Input::Request { id, request: command }, cx);
+        self.step_controller(Input::Request { id: RequestId(0), request: command }, cx);
     }
 
     /// Handles a change of a partition's leader or in-sync replicas.

@@ -54,10 +54,8 @@ impl HybridClock {
     }
 }
 
-/// A version vector: for each node, how many of its writes to a key were seen. Serialized as a
-/// list, because JSON allows only strings as keys.
+/// A version vector: for each node, how many of its writes to a key were seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Vec<Dot>", into = "Vec<Dot>")]
 pub struct Vector(BTreeMap<NodeId, u64>);
 
 impl Vector {
@@ -84,18 +82,6 @@ impl Vector {
         let count = self.0.entry(node).or_default();
         *count = count.saturating_add(1);
         Dot { node, count: *count }
-    }
-}
-
-impl From<Vec<Dot>> for Vector {
-    fn from(dots: Vec<Dot>) -> Vector {
-        Vector(dots.into_iter().map(|dot| (dot.node, dot.count)).collect())
-    }
-}
-
-impl From<Vector> for Vec<Dot> {
-    fn from(vector: Vector) -> Vec<Dot> {
-        vector.0.into_iter().map(|(node, count)| Dot { node, count }).collect()
     }
 }
 
