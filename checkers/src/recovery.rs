@@ -156,7 +156,7 @@ fn is_abort(op: &OpView<'_>) -> bool {
 }
 
 /// Returns whether the label or the text of an operation's error begins with `start`.
-fn has_error(op: &OpView<'_>, start: &str) -> bool {
+pub(crate) fn has_error(op: &OpView<'_>, start: &str) -> bool {
     let error = op.complete.and_then(|event| event.error()?.as_list()).unwrap_or_default();
     error.iter().filter_map(Value::as_str).any(|text| text.starts_with(start))
 }
@@ -196,9 +196,7 @@ fn unanswered_requests<'a>(
     let is_run = history.is_run();
     // The operation `crash` ends a client and sends no request.
     let is_final = |op: &OpView<'_>| op.invoke.index > begun.index && op.f().as_str() != "crash";
-    let has_ties = history.declared(crate::history::TIES) == Some(&true.into());
-    let may_count = |op: &OpView<'_>| has_ties && op.invoke.time() == begun.time() && is_answer(op);
-    let finals = || history.ops().filter(|op| is_final(op) || may_count(op));
+    let finals = || history.ops().filter(is_final);
     for op in finals() {
         let (node, last) = (final_phase::node(&op), op.invoke.index);
         // Without a key, the argument identifies the request.

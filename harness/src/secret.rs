@@ -7,6 +7,7 @@
 
 use crate::sync::locked;
 use crate::text;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use reqwest::Url;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -194,6 +195,9 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
         // Cannot fail, because the URL has a host.
         let _ = url.set_password(Some(&password.replace('%', "%25")));
     }
+    // An HTTP server may quote the header with the login.
+    let login = url.password().map(|it| format!("{}:{}", decode(url.username()), decode(it)));
+    locked(&PASSWORDS).extend(login.map(|it| BASE64_STANDARD.encode(it)));
     Ok(url)
 }
 
@@ -340,7 +344,10 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
     }
     found.retain(|range| {
         let password = &text[range.clone()];
-        let is_placeholder = password.starts_with('{') && password.ends_with('}');
+        // ODBC quotes a password with braces.
+        let name = password.strip_prefix('{').and_then(|it| it.split('}').next());
+        let is_placeholder =
+            password.ends_with('}') && name.is_some_and(|it| it.chars().all(is_inner));
         !HARMLESS.contains(&password) && !is_placeholder
     });
     found.sort_by_key(|range| range.start);
@@ -378,6 +385,7 @@ mod tests {
             ("nats://me@x.org:p@h:1 redis://p@w@h:1", "nats://me@x.org:*@h:1 redis://*@h:1"),
             ("'host=h password=a,b user=c'", "'host=h password=* user=c'"),
             ("-o use_token=true,ro,password={pw},ro", "-o use_token=true,ro,password={pw},ro"),
+            ("UID=sa;PWD={a$b} redis://:{c!d}@h", "UID=sa;PWD=* redis://:*@h"),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
@@ -465,6 +473,8 @@ mod tests {
         assert_eq!(mask("~9abc"), MARK);
         hide_option("token", "Zq1x+b/c=");
         assert_eq!([mask("Zq1x%2Bb%2Fc%3D"), mask("Zq1x%2Bb/c%3D")], [MARK; 2]);
+        reveal_url("http://u:hunter%32@h", true).unwrap();
+        assert_eq!(mask("dTpodW50ZXIy"), MARK);
     }
 
     #[test]

@@ -202,6 +202,16 @@ impl History {
         self.declared(TIES).filter(|ties| **ties != Value::Bool(false)).map(|_| self.overlapping())
     }
 
+    /// Returns a history in which the nemesis comes first at equal times, or `None` unless this is
+    /// another order that arbitrary ties allow. It decides which requests are in the final phase.
+    pub fn with_faults_first(&self) -> Option<History> {
+        self.declared(TIES).filter(|ties| **ties != Value::Bool(false))?;
+        let place = |event: &Event| (event.time, event.process != Process::Nemesis);
+        let mut events = Some(self.events().to_vec()).filter(|it| !it.is_sorted_by_key(place))?;
+        events.sort_by_key(place);
+        Some(self.with_events(events.into_iter()))
+    }
+
     /// Returns whether an operation may have begun before the end of the `init` that gave the
     /// initial value or set up a bank.
     pub fn has_late_init(&self) -> bool {

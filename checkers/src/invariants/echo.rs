@@ -3,6 +3,7 @@
 use super::Findings;
 use crate::final_phase::{disturbance, node};
 use crate::history::{EventView, History, OpView};
+use crate::recovery::{CLIENT_NOT_READY, has_error};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::cell::LazyCell;
@@ -40,6 +41,8 @@ pub fn check(history: &History) -> CheckerReport {
             }
             // Without a completion, the history ended before the answer was due.
             None if excused || op.complete.is_none() => {}
+            // The node never got the request.
+            None if has_error(&op, CLIENT_NOT_READY) => {}
             None if *is_excerpt => findings.undecided(|| {
                 "an echo is missing, but the excerpt may lack a fault that excuses it".to_owned()
             }),

@@ -26,8 +26,8 @@ use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeSet;
 use std::slice;
 
-const TIES: &str = "Several clients have events with the same time, and the verdict may depend on \
-                    the order of these events. Record times with a finer clock";
+const TIES: &str = "Several events have the same time, and the verdict may depend on their order. \
+                    Record times with a finer clock";
 const LATE_INIT: &str = "The times allow that an operation began before the `init` ended. Let all \
                          clients wait for it, or record times with a finer clock";
 const TIMES: &str = "The order of the lines contradicts their times, and the history may be right \
@@ -325,7 +325,11 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     all.extend(unclear.map(|why| (History::default(), why)));
     all.extend(reordered.into_iter().chain(both).chain(combined));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
-    let rests = [(history.without_assumed_refusals(), REFUSALS), (history.without_cut_line(), CUT)];
+    let rests = [
+        (history.without_assumed_refusals(), REFUSALS),
+        (history.without_cut_line(), CUT),
+        (history.with_faults_first(), TIES),
+    ];
     let rests = rests.into_iter().filter_map(|(rest, why)| Some((rest?, why.to_owned())));
     for (rest, why) in initial_item(history, &claims.objects).into_iter().chain(rests) {
         let others = readings(&rest, claims);

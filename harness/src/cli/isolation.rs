@@ -58,6 +58,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             return Err(usage_error_from(UnknownName::new("anomaly", name, known)));
         }
     }
+    ensure!(args.stress != Some(Duration::ZERO), usage_error("--stress must be greater than 0"));
     args.html.as_deref().map_or(Ok(()), output::expect_folder)?;
     let mut options = pairs("--target-opt", &args.target_options)?;
     let TargetChoice::External(target) = catalog::target_choice(&args.target, &mut options)? else {
@@ -112,8 +113,9 @@ async fn measure(args: &Args, url: &str, ready_timeout: Option<Duration>) -> Res
         table = levels::table(&database, report) => table,
         () = interrupt::requested() => Err(StartError::Interrupted.into()),
     };
-    database.close().await?;
+    let closed = database.close().await;
     let mut table = table?;
+    closed?;
     if let Some(time) = args.stress {
         for level in table.levels.iter_mut().take_while(|_| !interrupt::is_requested()) {
             if !args.quiet {

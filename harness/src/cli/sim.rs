@@ -7,7 +7,7 @@ use crate::outln;
 use crate::plan::{catalog, command};
 use crate::run::Run;
 use crate::run::results::{self, file};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_checkers::verdict::Valid;
 use quorate_targets::sim::Conditions;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ pub struct Args {
     #[arg(long, value_name = "CONDITIONS", value_enum, default_value = "ideal")]
     conditions: ConditionsChoice,
     /// Print the run event by event (best for a run that was shrunk)
-    #[arg(long, conflicts_with = "fail_fast")]
+    #[arg(long)]
     events: bool,
     /// Shrink the run if it fails; writes minimal.plan.json and events.txt to its folder
     #[arg(long)]
@@ -60,8 +60,10 @@ impl Args {
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
-    let output = &args.options.output;
-    let mut done = output.run_and_print(args.run()?)?;
+    let (output, run) = (&args.options.output, args.run()?);
+    let why = "--events cannot show a run that ends early with --fail-fast; omit one of them";
+    ensure!(!(args.events && run.plan.fail_fast), usage_error(why));
+    let mut done = output.run_and_print(run)?;
     if args.shrink && done.verdict.valid == Valid::False {
         let shrunk = hunt::reduce(&done, output.quiet)?;
         if output.format == Format::Text {

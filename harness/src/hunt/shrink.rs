@@ -134,7 +134,9 @@ pub fn shrink(
         let history = trial::carry_out(&best, Detail::Digest)?.history;
         after.operations = Script::record(&history, best.concurrency).operations.len();
     }
-    Ok(ShrunkRun { after, plan: Plan { is_shrunk: true, ..best }, failure, before, runs })
+    // Trials do not stop at the first violation.
+    let plan = Plan { is_shrunk: true, fail_fast: false, ..best };
+    Ok(ShrunkRun { after, plan, failure, before, runs })
 }
 
 impl Size {

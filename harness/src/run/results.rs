@@ -4,7 +4,7 @@
 use crate::plan::{Plan, Presentation};
 use crate::usage::{file_error, usage_error};
 use crate::world::external::file::TargetFile;
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use chrono::{DateTime, TimeDelta, Utc};
 use quorate_checkers::verdict::{Valid, Verdict};
 use quorate_targets::seed::Seed;
@@ -152,7 +152,8 @@ impl Began {
 /// Creates the folder of a new run below `results/<name>`, checks that it is writable, and points
 /// `latest` to it.
 pub fn create(results: &Path, name: &str) -> Result<PathBuf> {
-    let parent = results.join(name);
+    // The name may come from a stranger's plan.
+    let parent = results.join(name.replace('/', "-"));
     fs::create_dir_all(&parent).map_err(|error| {
         let what = format!("{}: cannot create {}", hint(results), parent.display());
         file_error(error, what)
@@ -201,6 +202,9 @@ fn point_latest(results: &Path, folder: &Path) -> Result<()> {
     let link = results.join("latest");
     let draft = results.join(format!(".latest-{}", std::process::id()));
     let target = folder.strip_prefix(results).unwrap_or(folder);
+    let is_free = link.is_symlink() || !link.exists();
+    let why = format!("{} is not a link; move it, or choose other --results", link.display());
+    ensure!(is_free, usage_error(why));
     let _ = fs::remove_file(&draft);
     std::os::unix::fs::symlink(target, &draft)
         .and_then(|()| fs::rename(&draft, &link))

@@ -53,16 +53,16 @@ impl Root {
     /// folder. Checking a run reads its files and writes new ones, so links are a risk.
     pub(super) fn run(&self, path: &str) -> Option<PathBuf> {
         let folder = self.find(path).filter(|folder| results::is_run(folder))?;
-        self.is_contained(&folder, 0).then_some(folder)
+        self.is_contained(&folder, &folder, 0).then_some(folder)
     }
 
-    /// Checks whether all links in a folder stay inside the results folder.
-    fn is_contained(&self, folder: &Path, depth: usize) -> bool {
+    /// Checks whether all links in a folder of a run stay inside the results folder. Those to
+    /// folders must stay inside the run, because the links in other folders are not checked.
+    fn is_contained(&self, run: &Path, folder: &Path, depth: usize) -> bool {
+        let stays = |full: PathBuf| full.starts_with(if full.is_dir() { run } else { &self.0 });
         let is_inside = |entry: std::fs::DirEntry| match entry.file_type() {
-            Ok(kind) if kind.is_symlink() => {
-                entry.path().canonicalize().is_ok_and(|full| full.starts_with(&self.0))
-            }
-            Ok(kind) => !kind.is_dir() || self.is_contained(&entry.path(), depth + 1),
+            Ok(kind) if kind.is_symlink() => entry.path().canonicalize().is_ok_and(stays),
+            Ok(kind) => !kind.is_dir() || self.is_contained(run, &entry.path(), depth + 1),
             Err(_) => false,
         };
         let Ok(mut entries) = std::fs::read_dir(folder) else { return false };
@@ -143,5 +143,9 @@ mod tests {
         ] {
             assert_eq!(root.find(outside), None, "{outside:?}");
         }
+        std::fs::write(results.join("a/b/history.jsonl"), "").unwrap();
+        assert!(root.run("a/b").is_some());
+        std::os::unix::fs::symlink("..", results.join("a/b/nodes")).unwrap();
+        assert_eq!(root.run("a/b"), None, "nodes/link leads outside");
     }
 }

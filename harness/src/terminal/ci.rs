@@ -121,7 +121,9 @@ fn cases(verdict: &Verdict, describe: &dyn Fn(&Anomaly) -> String) -> Vec<(Strin
             (Valid::True, Some(why)) if report.models.is_empty() => Outcome::Skipped(why),
             (Valid::True, _) => Outcome::Passed,
             (_, why) => {
-                let anomaly = verdict.anomalies.iter().find(|anomaly| anomaly.checker == *name);
+                // The body describes the violation of the message.
+                let own = verdict.anomalies.iter().filter(|anomaly| anomaly.checker == *name);
+                let anomaly = own.min_by_key(|it| Some(&it.explanation) != why.as_ref());
                 let details = anomaly.map_or_default(describe);
                 Outcome::Failed { message: why.unwrap_or_default(), details }
             }

@@ -28,6 +28,40 @@ fn regress_repeats_the_plan_in_the_folder_of_a_run() {
 }
 
 #[test]
+fn a_partition_that_cuts_no_link_is_skipped() {
+    let bench = tempfile::tempdir().unwrap();
+    expect(&quorate(bench.path(), &["sim", "raft-kv", "--seed", "7", "-t", "1s"]), 0);
+    let mut plan: Value =
+        serde_json::from_slice(&file(bench.path(), "results", "plan.json")).unwrap();
+    for (grudge, outcome) in
+        [(json!({"n1": ["n2"]}), "installed"), (json!({"n1": ["n9"]}), "skipped")]
+    {
+        plan["schedule"] =
+            json!([{"at_ms": 10, "f": "start-partition", "shape": "x", "cut": {"grudge": grudge}}]);
+        fs::write(bench.path().join("plan.json"), plan.to_string()).unwrap();
+        quorate(bench.path(), &["sim", "--plan", "plan.json"]);
+        let history = String::from_utf8(file(bench.path(), "results", "history.jsonl")).unwrap();
+        let event = history.lines().rfind(|line| line.contains("start-partition")).unwrap();
+        assert!(event.contains(outcome), "{event}");
+    }
+}
+
+#[test]
+fn events_are_refused_for_a_plan_that_ends_early() {
+    let bench = tempfile::tempdir().unwrap();
+    expect(&quorate(bench.path(), &["sim", "raft-kv", "-t", "1s", "--fail-fast"]), 0);
+    expect(&quorate(bench.path(), &["sim", "--plan", "results/latest/plan.json", "--events"]), 254);
+}
+
+#[test]
+fn a_run_does_not_replace_a_file_named_latest() {
+    let bench = tempfile::tempdir().unwrap();
+    fs::write(bench.path().join("latest"), "mine").unwrap();
+    expect(&quorate(bench.path(), &["sim", "raft-kv", "-t", "1s", "--results", "."]), 254);
+    assert_eq!(fs::read(bench.path().join("latest")).unwrap(), b"mine");
+}
+
+#[test]
 fn one_seed_gives_the_same_bytes_in_two_processes() {
     let bench = tempfile::tempdir().unwrap();
     for conditions in ["ideal", "random"] {

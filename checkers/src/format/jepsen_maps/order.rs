@@ -187,7 +187,8 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
 /// Lets the final phase begin before all operations with its time, and returns whether there are
 /// any. A violation must then remain in the other order, too.
 fn begin_final_phase(drafts: &mut [Draft]) -> bool {
-    let indices_rise = drafts.iter().filter_map(|it| it.index).is_sorted_by(|a, b| a < b);
+    let indices_rise = drafts.iter().filter_map(|it| it.index).is_sorted_by(|a, b| a < b)
+        && has_rising_indices(drafts);
     let is_mark =
         |it: &Draft| it.f.as_str() == FINAL_PHASE && !(indices_rise && it.index.is_some());
     let mut ties = drafts.chunk_by_mut(|a, b| a.time.is_some() && a.time == b.time);

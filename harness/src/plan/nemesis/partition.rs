@@ -80,10 +80,15 @@ impl Kind for Partition {
 
     /// Finds the leader only now, because the plan cannot know it.
     async fn begin(&self, actions: &mut impl FaultActions) -> Option<FaultOutcome> {
+        let members = actions.members();
         let grudge = match &self.cut {
             Cut::Grudge(grudge) => grudge.clone(),
-            Cut::LeaderAlone => alone(actions.leader().await?, &actions.members()),
+            Cut::LeaderAlone => alone(actions.leader().await?, &members),
         };
+        if !members.iter().filter_map(|it| grudge.get(it)).flatten().any(|it| members.contains(it))
+        {
+            return Some(FaultOutcome::Skipped("it cuts no link of this cluster".into()));
+        }
         Some(actions.partition(&grudge).await)
     }
 
