@@ -256,6 +256,9 @@ fn losses(format: Format, history: &History) -> Vec<String> {
     if history.assumes_refusals && format != Format::JepsenLog {
         notes.add("each cas that failed without an error now counts as refused for certain");
     }
+    if history.zero_is_null {
+        notes.add("0, the initial value, became null, so check the new file without --initial 0");
+    }
     for event in history.events() {
         let extra = event.extra().iter().map(|(_, value)| value);
         let mut values = extra.chain(event.key()).chain(event.error()).chain([event.value()]);

@@ -345,7 +345,8 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
     found.retain(|range| {
         let password = &text[range.clone()];
         // ODBC quotes a password with braces.
-        let name = password.strip_prefix('{').and_then(|it| it.split('}').next());
+        let name =
+            password.strip_prefix('{').and_then(|it| it.trim_start_matches('{').split('}').next());
         let is_placeholder =
             password.ends_with('}') && name.is_some_and(|it| it.chars().all(is_inner));
         !HARMLESS.contains(&password) && !is_placeholder
@@ -423,6 +424,7 @@ mod tests {
             "http://{ip}:4000",
             "postgres://me:$QUORATE_PASSWORD@db",
             "redis://:{password}@{ip}:1",
+            "PWD={{pw}}",
             "# a password is not needed",
             "--password-file x",
             "# First pass: read every key.",

@@ -97,6 +97,10 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
             return Err(format!("an answer; {FAIL}"));
         }
         ("once", "request") => return Ok(returned.unwrap_or_default()),
+        // Messages count from 1. With such a status, the drain would never end.
+        ("queue", "dequeue") if is(&|it| it.as_int().is_some_and(|it| it < 1)) => {
+            return Err("a message, or null if the queue is empty".into());
+        }
         // The node has not seen the add yet. A plain `DELETE` returns no rows even if it has.
         ("set", "remove") if is_refused() && is(&|it| status(it) != "[]") => {
             return Ok(false.into());
@@ -206,7 +210,8 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 68] = [
+    const ANSWERS: [Row; 69] = [
+        ("queue", "dequeue", "null", "0", Err("null if the queue is empty")),
         ("lock", "acquire", "3", "[]", Err("must be `fail`")),
         ("g2", "insert", "3", "[]", Err("must be `fail`")),
         ("set", "remove", "3", "[]", Err("must be `fail`")),

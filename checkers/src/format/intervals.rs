@@ -43,7 +43,10 @@ pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> 
         let at = begin;
         begin += line.len();
         let line = line.trim();
-        if line.is_empty() || line.starts_with('#') {
+        if !calls.is_empty() && line.starts_with('#') && line.eq_ignore_ascii_case(header.trim()) {
+            let why = "the header repeats; write each test to its own file, or remove this line";
+            return Err((at, super::syntax(why)));
+        } else if line.is_empty() || line.starts_with('#') {
             continue;
         }
         calls.push(call(at, line, object).map_err(|problem| (at, super::syntax(problem)))?);

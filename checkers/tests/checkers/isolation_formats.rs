@@ -41,6 +41,8 @@ fn plume_text() {
     let mut lines = Vec::new();
     write(&mut lines, Format::Jsonl, &loaded.history).unwrap();
     assert!(!load(&lines, Format::Jsonl).history.has_real_time());
+    let zero = load(b"r(1,0,7,1)", Format::Plume).history;
+    assert!(write(Vec::new(), Format::Jsonl, &zero).unwrap().concat().contains("--initial 0"));
     refuse(
         b"r(1,0,7)\n",
         Format::Plume,

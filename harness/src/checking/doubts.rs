@@ -325,11 +325,10 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     all.extend(unclear.map(|why| (History::default(), why)));
     all.extend(reordered.into_iter().chain(both).chain(combined));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
-    let rests = [
-        (history.without_assumed_refusals(), REFUSALS),
-        (history.without_cut_line(), CUT),
-        (history.with_faults_first(), TIES),
-    ];
+    // So far, requests have preceded a fault with their time.
+    let faults_first: Vec<_> = all.iter().filter_map(|it| it.0.with_faults_first()).collect();
+    all.extend(faults_first.into_iter().map(|it| (it, TIES.to_owned())));
+    let rests = [(history.without_assumed_refusals(), REFUSALS), (history.without_cut_line(), CUT)];
     let rests = rests.into_iter().filter_map(|(rest, why)| Some((rest?, why.to_owned())));
     for (rest, why) in initial_item(history, &claims.objects).into_iter().chain(rests) {
         let others = readings(&rest, claims);

@@ -117,6 +117,8 @@ async fn measure(args: &Args, url: &str, ready_timeout: Option<Duration>) -> Res
     let mut table = table?;
     closed?;
     if let Some(time) = args.stress {
+        // The URL becomes the argument of a process.
+        url.set_query(Some(&secret::hide(&query)).filter(|it| !it.is_empty()).map(String::as_str));
         for level in table.levels.iter_mut().take_while(|_| !interrupt::is_requested()) {
             if !args.quiet {
                 errln!("random transactions: {}", level.name);

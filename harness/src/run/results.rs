@@ -202,7 +202,7 @@ fn point_latest(results: &Path, folder: &Path) -> Result<()> {
     let link = results.join("latest");
     let draft = results.join(format!(".latest-{}", std::process::id()));
     let target = folder.strip_prefix(results).unwrap_or(folder);
-    let is_free = link.is_symlink() || !link.exists();
+    let is_free = link.symlink_metadata().ok().is_none_or(|it| it.is_symlink());
     let why = format!("{} is not a link; move it, or choose other --results", link.display());
     ensure!(is_free, usage_error(why));
     let _ = fs::remove_file(&draft);

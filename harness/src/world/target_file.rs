@@ -26,7 +26,6 @@ use quorate_workloads::workload::Workload;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::runtime::Builder;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
@@ -49,14 +48,9 @@ const FOLLOWER_HINT: &str = "\nEvery node must serve reads. If this one is a fol
 /// those of the run no longer exist, and a new thread, because the caller may belong to a runtime.
 fn delete_keys(deployment: &Deployment, run_keys: &RunKeys) -> Result<(), String> {
     let delete = || {
-        let runtime = Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| error.to_string())?;
+        let runtime = crate::sync::runtime().map_err(|error| error.to_string())?;
         let client = builtin::Client::of(deployment, deployment.members(), Some(run_keys))?;
-        let Some(client) = client else { return Ok(()) };
-        let deleted = runtime.block_on(client.delete_keys(DELETE_MAX));
-        // Does not wait for tasks that hang, such as the search for a host name.
-        runtime.shutdown_background();
-        deleted
+        client.map_or(Ok(()), |client| runtime.block_on(client.delete_keys(DELETE_MAX)))
     };
     let ended = std::thread::scope(|scope| scope.spawn(delete).join());
     ended.unwrap_or_else(|_| Err("the cleanup thread panicked".into()))

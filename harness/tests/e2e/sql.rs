@@ -130,6 +130,8 @@ fn says_what_is_wrong(bench: &Bench, server: &Server, words: [&str; 3]) {
     );
     let stress = bench.quorate(&["isolation", &shop, "--stress", "1s"]);
     assert!(stress.expect(0).stdout.contains("random transactions"), "{}", stress.stdout);
+    let wrong = bench.quorate(&["isolation", &shop, "--stress", "1s", "--target-opt", "lock=yes"]);
+    assert!(wrong.stderr.contains("`lock`"), "the runs must get the options: {}", wrong.stderr);
     assert_eq!(server.tables(bench), "", "the isolation levels left tables behind");
 }
 

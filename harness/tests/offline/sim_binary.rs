@@ -28,20 +28,25 @@ fn regress_repeats_the_plan_in_the_folder_of_a_run() {
 }
 
 #[test]
-fn a_partition_that_cuts_no_link_is_skipped() {
+fn a_fault_that_affects_no_link_is_skipped() {
     let bench = tempfile::tempdir().unwrap();
     expect(&quorate(bench.path(), &["sim", "raft-kv", "--seed", "7", "-t", "1s"]), 0);
     let mut plan: Value =
         serde_json::from_slice(&file(bench.path(), "results", "plan.json")).unwrap();
-    for (grudge, outcome) in
-        [(json!({"n1": ["n2"]}), "installed"), (json!({"n1": ["n9"]}), "skipped")]
-    {
-        plan["schedule"] =
-            json!([{"at_ms": 10, "f": "start-partition", "shape": "x", "cut": {"grudge": grudge}}]);
+    let cut = |from| json!({"at_ms": 10, "f": "start-partition", "shape": "x", "cut": {"grudge": {"n1": [from]}}});
+    let lose = |node| json!({"at_ms": 10, "f": "start-packet", "aim": {"nodes": [node]}, "packet": {"loss_percent": 9}});
+    for (fault, outcome) in [
+        (cut("n2"), "installed"),
+        (cut("n1"), "skipped"),
+        (cut("n9"), "skipped"),
+        (lose("n2"), "installed"),
+        (lose("n9"), "skipped"),
+    ] {
+        plan["schedule"] = json!([fault]);
         fs::write(bench.path().join("plan.json"), plan.to_string()).unwrap();
         quorate(bench.path(), &["sim", "--plan", "plan.json"]);
         let history = String::from_utf8(file(bench.path(), "results", "history.jsonl")).unwrap();
-        let event = history.lines().rfind(|line| line.contains("start-partition")).unwrap();
+        let event = history.lines().rfind(|line| line.contains("\"start-pa")).unwrap();
         assert!(event.contains(outcome), "{event}");
     }
 }

@@ -47,7 +47,10 @@ impl Kind for Disturbance {
     }
 
     async fn begin(&self, actions: &mut impl FaultActions) -> Option<FaultOutcome> {
-        let nodes = actions.resolve(&self.aim).await?;
+        let (nodes, members) = (actions.resolve(&self.aim).await?, actions.members());
+        if members.len() < 2 || !nodes.iter().any(|node| members.contains(node)) {
+            return Some(FaultOutcome::Skipped("it affects no link of this cluster".into()));
+        }
         Some(actions.shape(&nodes, self.packet).await)
     }
 

@@ -85,8 +85,8 @@ impl Kind for Partition {
             Cut::Grudge(grudge) => grudge.clone(),
             Cut::LeaderAlone => alone(actions.leader().await?, &members),
         };
-        if !members.iter().filter_map(|it| grudge.get(it)).flatten().any(|it| members.contains(it))
-        {
+        let is_link = |to, from| to != from && members.contains(to) && members.contains(from);
+        if !grudge.iter().any(|(to, unheard)| unheard.iter().any(|from| is_link(to, from))) {
             return Some(FaultOutcome::Skipped("it cuts no link of this cluster".into()));
         }
         Some(actions.partition(&grudge).await)
