@@ -46,8 +46,11 @@ pub fn hide(text: &str) -> String {
         // The escapes of TOML are those of JSON.
         let parsed = serde_json::from_str(&format!("\"{password}\"")).ok();
         // A shell or a parser may end the password earlier, or remove the space around it.
-        let bare =
-            password.trim_start_matches('\\').trim().split([')', '|', '<', '>', '}', ',']).next();
+        let bare = password
+            .trim_start_matches(['\\', '{'])
+            .trim()
+            .split([')', '|', '<', '>', '}', ','])
+            .next();
         let forms = [password.to_owned(), decode(password)].into_iter().chain(parsed);
         locked(&PASSWORDS).extend(forms.chain(bare.map(str::to_owned)));
     }
@@ -347,8 +350,8 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         // ODBC quotes a password with braces.
         let name =
             password.strip_prefix('{').and_then(|it| it.trim_start_matches('{').split('}').next());
-        let is_placeholder =
-            password.ends_with('}') && name.is_some_and(|it| it.chars().all(is_inner));
+        let is_placeholder = password.ends_with('}')
+            && name.is_some_and(|it| it == MARK || it.chars().all(is_inner));
         !HARMLESS.contains(&password) && !is_placeholder
     });
     found.sort_by_key(|range| range.start);
@@ -424,7 +427,7 @@ mod tests {
             "http://{ip}:4000",
             "postgres://me:$QUORATE_PASSWORD@db",
             "redis://:{password}@{ip}:1",
-            "PWD={{pw}}",
+            "PWD={{pw}} PWD={$QUORATE_PASSWORD}",
             "# a password is not needed",
             "--password-file x",
             "# First pass: read every key.",
@@ -473,6 +476,8 @@ mod tests {
         assert_eq!(mask(r#"~8"a\b"#), MARK);
         hide("x=$(db --password=~9abc)");
         assert_eq!(mask("~9abc"), MARK);
+        hide("UID=sa;PWD={~10abc}");
+        assert_eq!(mask("~10abc"), MARK);
         hide_option("token", "Zq1x+b/c=");
         assert_eq!([mask("Zq1x%2Bb%2Fc%3D"), mask("Zq1x%2Bb/c%3D")], [MARK; 2]);
         reveal_url("http://u:hunter%32@h", true).unwrap();

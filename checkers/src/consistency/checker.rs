@@ -96,7 +96,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
                         Some(match lists::causal(self.history, &self.options) {
                             Err(why) => undecided(model, &why),
                             Ok(None) => holds(model),
-                            Ok(Some(anomaly)) => violated(model, 1, anomaly),
+                            Ok(Some(anomaly)) => violated(model, 0, anomaly),
                         })
                     }
                     Err(why) => Some(undecided(model, why)),

@@ -96,6 +96,9 @@ impl Recording {
     fn finish(mut self) -> Result<ParsedHistory, HistoryError> {
         let mut builder = Builder::default();
         let f = Name::from("txn");
+        let is_null = |op: &MicroOp| op.value == Some(INITIAL) && !self.zeros.contains(&op.key);
+        let has_nulls =
+            self.zeros.is_empty() || self.txns.iter().any(|it| it.2.iter().any(is_null));
         let mut txns = std::mem::take(&mut self.txns).into_iter();
         while txns.len() > 0 {
             let mut packer = Packer::new();
@@ -128,7 +131,7 @@ impl Recording {
                 .into(),
         );
         let mut history = builder.finish();
-        history.zero_is_null = self.zero_is_initial && self.zeros.is_empty();
+        history.zero_is_null = self.zero_is_initial && has_nulls;
         Ok(ParsedHistory { history, notes: self.notes })
     }
 }

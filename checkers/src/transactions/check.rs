@@ -207,6 +207,7 @@ fn keep_certain(report: &mut CheckerReport, certain: Vec<Anomaly>) {
     }
     for anomaly in doubted {
         report.figures.found.remove(anomaly.kind.as_str());
+        report.details.insert("found".into(), serde_json::json!(report.figures.found));
         report.why = report.anomalies.first().map(|it| it.explanation.clone());
     }
 }

@@ -10,7 +10,8 @@ use crate::checking::compare::{Comparison, column::Column, page, service::Servic
 use crate::checking::{Deadline, load};
 use crate::plan::catalog::{self, TargetChoice};
 use crate::plan::{Plan, duration, script::Script};
-use crate::run::{FinishedRun, Run, machine, results::StoredVerdict};
+use crate::run::results::{self, StoredVerdict};
+use crate::run::{FinishedRun, Run, machine};
 use crate::terminal::{interrupt, out, output};
 use crate::text::count;
 use crate::world::Leftovers;
@@ -85,8 +86,7 @@ pub fn main(args: &Args, matches: &ArgMatches) -> Result<ExitCode> {
     let recorded = args.histories.iter().map(|path| recorded(args, path));
     let mut columns = recorded.collect::<Result<Vec<Column>>>()?;
     columns.extend(run_all(args, runs)?);
-    let default = args.targets.is_some().then(|| args.options.output.results.join("compare.html"));
-    show(columns, args.html.clone().or(default).as_deref(), args.options.output.format)
+    show(columns, args.html.as_deref(), args.targets.is_some(), &args.options.output)
 }
 
 /// Returns the name of an option on the command line that decides runs.
@@ -110,16 +110,24 @@ pub(super) fn storms(runs: Vec<Run>, output: &Output) -> Result<ExitCode> {
         let FinishedRun { folder, history, plan, .. } = output.run(run)?;
         columns.push(Column::of(name, folder.display().to_string(), &history, plan.limits.check));
     }
-    show(columns, Some(&output.results.join("compare.html")), output.format)
+    show(columns, None, true, output)
 }
 
-/// Prints a comparison, and writes its page to `file`.
-fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<ExitCode> {
-    let comparison = Comparison::of(columns);
-    if let Some(file) = file {
+/// Prints a comparison, and writes its page to `html`, or beside the runs if it `has_runs`.
+fn show(
+    columns: Vec<Column>,
+    html: Option<&Path>,
+    has_runs: bool,
+    to: &Output,
+) -> Result<ExitCode> {
+    let (comparison, default) = (Comparison::of(columns), to.results.join("compare.html"));
+    if let Some(file) = html {
         output::write(file, |out| Ok(write!(out, "{}", page::render(&comparison))?))?;
+    } else if has_runs {
+        results::write_text(&default, &page::render(&comparison))?;
     }
-    match format {
+    let file = html.or(has_runs.then_some(&default));
+    match to.format {
         _ if file.is_some_and(output::is_stdout) => {}
         Format::Json => out::json(&comparison.to_json())?,
         Format::Text => {

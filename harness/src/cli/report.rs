@@ -3,8 +3,7 @@
 use super::usage_error;
 use crate::checking::{ModelOptions, Request, load};
 use crate::report;
-use crate::run::results::file;
-use crate::terminal::output;
+use crate::run::results::{self, file};
 use crate::{errln, outln};
 use anyhow::{Result, ensure};
 use std::path::{Path, PathBuf};
@@ -40,7 +39,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             errln!("{source}\nto choose the checks, use `quorate check HISTORY --html FILE`");
         }
         let page = report::of_history(&loaded.history, &loaded.check(&request));
-        output::write(Path::new(file::REPORT), |out| Ok(out.write_all(page.as_bytes())?))?;
+        results::write_text(Path::new(file::REPORT), &page)?;
         outln!("{}", file::REPORT);
         return Ok(ExitCode::SUCCESS);
     };

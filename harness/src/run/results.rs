@@ -152,6 +152,10 @@ impl Began {
 /// Creates the folder of a new run below `results/<name>`, checks that it is writable, and points
 /// `latest` to it.
 pub fn create(results: &Path, name: &str) -> Result<PathBuf> {
+    let link = results.join("latest");
+    let is_free = link.symlink_metadata().ok().is_none_or(|it| it.is_symlink());
+    let why = format!("{} is not a link; move it, or choose other --results", link.display());
+    ensure!(is_free, usage_error(why));
     // The name may come from a stranger's plan.
     let parent = results.join(name.replace('/', "-"));
     fs::create_dir_all(&parent).map_err(|error| {
@@ -202,9 +206,6 @@ fn point_latest(results: &Path, folder: &Path) -> Result<()> {
     let link = results.join("latest");
     let draft = results.join(format!(".latest-{}", std::process::id()));
     let target = folder.strip_prefix(results).unwrap_or(folder);
-    let is_free = link.symlink_metadata().ok().is_none_or(|it| it.is_symlink());
-    let why = format!("{} is not a link; move it, or choose other --results", link.display());
-    ensure!(is_free, usage_error(why));
     let _ = fs::remove_file(&draft);
     std::os::unix::fs::symlink(target, &draft)
         .and_then(|()| fs::rename(&draft, &link))

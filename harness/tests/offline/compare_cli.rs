@@ -109,6 +109,30 @@ fn compare_refutes_the_weakest_views_of_registers() {
 }
 
 #[test]
+fn compare_gives_no_count_of_reads_if_it_stopped_at_the_first() {
+    let bench = tempfile::tempdir().unwrap();
+    let ops = [("append", json!(1)), ("read", json!([])), ("read", json!([]))];
+    write(&bench.path().join("h.jsonl"), &ops.map(|(f, value)| (0, f, "x", value)));
+    let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
+    assert!(text.contains("is not causal") && !text.contains("(1 read)"), "{text}");
+}
+
+#[test]
+fn pages_that_the_user_did_not_name_are_not_written_through_links() {
+    let bench = tempfile::tempdir().unwrap();
+    torn(&bench.path().join("h.jsonl"));
+    fs::write(bench.path().join("mine"), "mine").unwrap();
+    let compare =
+        ["compare", "--targets", "raft-kv,paxos-kv", "--sim", "-t", "1s", "--results", "."];
+    for (page, args) in [("report.html", &["report", "h.jsonl"][..]), ("compare.html", &compare)] {
+        std::os::unix::fs::symlink("mine", bench.path().join(page)).unwrap();
+        expect(&quorate(bench.path(), args), 0);
+        assert!(fs::read_to_string(bench.path().join(page)).unwrap().contains("<html"), "{page}");
+        assert_eq!(fs::read(bench.path().join("mine")).unwrap(), b"mine", "{page}");
+    }
+}
+
+#[test]
 fn compare_shows_a_stale_read_beside_an_initial_value_and_an_error() {
     let bench = tempfile::tempdir().unwrap();
     let ops = [

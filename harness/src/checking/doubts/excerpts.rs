@@ -146,7 +146,8 @@ fn may_lack_item(history: &History) -> bool {
         }
         let results: BTreeSet<_> = cut.iter().map(|op| (op.key(), op.input())).collect();
         let finds = |op: OpView<'_>| {
-            let has_status = op.verb() == "remove" && !op.input().is_null();
+            let has_status =
+                matches!(op.verb(), "contains" | "delete" | "remove") && !op.input().is_null();
             let found = op.output().filter(|_| !has_status).unwrap_or(op.input());
             let items = found.as_items().unwrap_or_default().iter();
             items.chain([found, op.input()]).any(|item| results.contains(&(op.key(), item)))

@@ -48,7 +48,8 @@ impl Kind for Disturbance {
 
     async fn begin(&self, actions: &mut impl FaultActions) -> Option<FaultOutcome> {
         let (nodes, members) = (actions.resolve(&self.aim).await?, actions.members());
-        if members.len() < 2 || !nodes.iter().any(|node| members.contains(node)) {
+        let has_links = members.len() > 1 && nodes.iter().any(|node| members.contains(node));
+        if !has_links || self.packet == Packet::default() {
             return Some(FaultOutcome::Skipped("it affects no link of this cluster".into()));
         }
         Some(actions.shape(&nodes, self.packet).await)
