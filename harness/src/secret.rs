@@ -46,11 +46,8 @@ pub fn hide(text: &str) -> String {
         // The escapes of TOML are those of JSON.
         let parsed = serde_json::from_str(&format!("\"{password}\"")).ok();
         // A shell or a parser may end the password earlier, or remove the space around it.
-        let bare = password
-            .trim_start_matches(['\\', '{'])
-            .trim()
-            .split([')', '|', '<', '>', '}', ','])
-            .next();
+        let inner = password.strip_circumfix('{', '}').unwrap_or(password).trim_start_matches('\\');
+        let bare = inner.trim().split([')', '|', '<', '>', '}', ',']).next();
         let forms = [password.to_owned(), decode(password)].into_iter().chain(parsed);
         locked(&PASSWORDS).extend(forms.chain(bare.map(str::to_owned)));
     }
@@ -476,8 +473,8 @@ mod tests {
         assert_eq!(mask(r#"~8"a\b"#), MARK);
         hide("x=$(db --password=~9abc)");
         assert_eq!(mask("~9abc"), MARK);
-        hide("UID=sa;PWD={~10abc}");
-        assert_eq!(mask("~10abc"), MARK);
+        hide("UID=sa;PWD={~10abc} --secret={data}/key");
+        assert_eq!([mask("~10abc"), mask("database")], [MARK, "database"]);
         hide_option("token", "Zq1x+b/c=");
         assert_eq!([mask("Zq1x%2Bb%2Fc%3D"), mask("Zq1x%2Bb/c%3D")], [MARK; 2]);
         reveal_url("http://u:hunter%32@h", true).unwrap();

@@ -7,13 +7,13 @@
 //! the one that most reads show. Until the accounts certainly exist, because they have initial
 //! balances, or an `open` or a read with balances has ended, a read may show no balance at all.
 //! If reads may be stale, it always may, unless sessions are promised and its client has seen
-//! balances or opened the bank. A list contains the balances of accounts 0, 1, ... Sums
+//! balances or opened the bank; if a final read shows none, the verdict is then "unknown". A list contains the balances of accounts 0, 1, ... Sums
 //! are exact. A read with a balance that is not an integer is not checked, and the verdict is then
 //! at best "unknown". Each key is a bank of its own. The caller's [`Rules`] take precedence over
 //! all this.
 
 use super::{Findings, is_granted, results};
-use crate::final_phase::of_key;
+use crate::final_phase::{self, is_final, node, of_key};
 use crate::history::EventType::{Fail, Info};
 use crate::history::{History, KeyGroup, OpIndex, OpView, Partition};
 use crate::linearizable::describe::describe;
@@ -71,15 +71,16 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     // A transfer needs two accounts. If they are declared, a read that lacks one shows a loss.
     let may_select = history.names().contains("transfer")
         && !history.ops().any(|op| op.verb() == "open" && op.input().get("accounts").is_some());
-    let (banks, mut reads) = (history.by_key(), BTreeSet::new());
+    let (banks, mark, mut reads) = (history.by_key(), final_phase::mark(history), BTreeSet::new());
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {
         let partial = partial_reads(&group, may_select);
         let mut bank = match Bank::of(&group, &rules, &partial) {
             Ok(bank) => Bank { negative: rules.negative.or(bank.negative), ..bank },
             Err(why) => return CheckerReport::unknown(why),
         };
-        bank.opened.take_if(|_| has_stale_reads || !history.has_real_time());
-        let mut saw_accounts = BTreeSet::new();
+        let opened = bank.opened.take_if(|_| has_stale_reads || !history.has_real_time());
+        // The nodes whose last final read shows no accounts.
+        let (mut saw_accounts, mut empty) = (BTreeSet::new(), BTreeSet::new());
         for op in group.ops() {
             if op.f().as_str() == "open" && is_granted(&op) {
                 saw_accounts.insert(op.process());
@@ -94,7 +95,16 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
             } else if check_read(&bank, op, balances, may_be_empty, &mut findings) {
                 reads.insert(op.position);
                 saw_accounts.insert(op.process());
+                empty.remove(node(&op));
+            } else if opened.is_some()
+                && (is_final(&op) || mark.is_some_and(|it| it < op.invoke.index))
+            {
+                empty.insert(node(&op));
             }
+        }
+        if let Some(at) = empty.first().map(|node| final_phase::at(node)) {
+            findings
+                .undecided(|| format!("the final read{at} shows no accounts, but may be stale"));
         }
         findings.detail(&format!("total{}", of_key(group.key)), &Value::integer(bank.total));
     }

@@ -36,7 +36,8 @@
 //! read to its end after three polls in a row that return nothing, and the last such reading
 //! decides. But a message that a later poll returns was only late. Except in the final phase of a
 //! run, the consumer may also have been slow if it got nothing of a log that had messages, or lacks
-//! one that a poll returned meanwhile. Its empty polls then prove no loss.
+//! one that a poll returned meanwhile. Its empty polls then prove no loss. If one node never
+//! returns an acknowledged message in that phase, but another does, the verdict is at best unknown.
 //! Messages that a subscriber skips or gets again between two operations are not reported, because
 //! the database may reassign its keys. In an excerpt, any client may be a subscriber until its
 //! first `assign`. The initial value lists the messages that each log had at first, in any order.
@@ -74,6 +75,9 @@ pub fn check(history: &History) -> CheckerReport {
     let offsets = offsets::check(&mut steps, &mut findings);
     let readings = consumers::check(&steps, &offsets, &mut findings);
     fates::check(&steps, &readings, &mut findings);
+    if let Some(why) = fates::stalled(&steps) {
+        findings.undecided(|| why);
+    }
     cycles::check(&steps, &mut findings);
     // The send to one database may look like a retry that makes up for a loss in another.
     let has_retries = steps.sent.iter().any(|step| {

@@ -178,9 +178,11 @@ fn try_check(
     if workload == Workload::Append && is_claimed && report.valid != Valid::False {
         let committed = Committed::with_results(&table);
         let split = table.split_by_operation(|txn| committed.contains(txn));
-        let CheckerReport { valid, why, anomalies, .. } = check(&split, &Options::default());
+        let CheckerReport { valid, why, anomalies, figures, .. } =
+            check(&split, &Options::default());
         if valid < report.valid {
-            report = CheckerReport { valid, why, anomalies, ..report };
+            report.details.insert("found".into(), serde_json::json!(figures.found));
+            report = CheckerReport { valid, why, anomalies, figures, ..report };
         }
     }
     // Operations that wrote nothing cannot explain a violation, but may show another one.
@@ -207,7 +209,11 @@ fn keep_certain(report: &mut CheckerReport, certain: Vec<Anomaly>) {
     }
     for anomaly in doubted {
         report.figures.found.remove(anomaly.kind.as_str());
-        report.details.insert("found".into(), serde_json::json!(report.figures.found));
+        let left = report.anomalies.iter().filter(|it| it.kind == anomaly.kind).count();
+        if let Some(found) = report.details.get_mut("found").and_then(|it| it.as_object_mut()) {
+            found.insert(anomaly.kind, left.into());
+            found.retain(|_, count| *count != 0);
+        }
         report.why = report.anomalies.first().map(|it| it.explanation.clone());
     }
 }

@@ -20,6 +20,7 @@ use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Family, Model};
+use quorate_checkers::recovery;
 use quorate_checkers::transactions::{self, Workload, is_transactional, request};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -145,6 +146,7 @@ pub(super) fn doubt(
     for (reading, why) in readings_for(history, claims, objects, verdict.anomalies.iter()) {
         let is_violated = |model: Model| verdict.models.get(model.name()) == Some(&Valid::False);
         if claims.registers.iter().any(|model| is_unaffected(*model, &why) && is_violated(*model)) {
+            excuse_recovery(verdict, &reading, &why);
             continue;
         }
         let mut certain = recheck(&reading);
@@ -205,6 +207,17 @@ fn excuse_changes(history: &History, verdict: &mut Verdict) -> Option<String> {
         anomaly.evidence.doubted |= change.is_some();
     }
     changes.into_iter().reduce(Option::and)?
+}
+
+/// Withdraws the anomalies of recovery if a reading has none.
+fn excuse_recovery(verdict: &mut Verdict, reading: &History, why: &str) {
+    let report = verdict.checkers.get_mut(recovery::CHECKER).filter(|it| it.valid == Valid::False);
+    if let Some(report) = report.filter(|_| recovery::check(reading).valid != Valid::False) {
+        (report.valid, report.why) = (Valid::Unknown, Some(why.to_owned()));
+        for anomaly in &mut verdict.anomalies {
+            anomaly.evidence.doubted |= anomaly.checker == recovery::CHECKER;
+        }
+    }
 }
 
 /// Makes the violated models and checks "unknown" that are not violated in the `certain` reading.

@@ -27,7 +27,8 @@ const AROUND: u32 = 10;
 pub struct Args {
     /// A run folder or a history file (`-` is stdin) [default: results/latest]
     run: Option<PathBuf>,
-    /// Only events of this key, and the first operation on other keys that may have changed it
+    /// Only events with this `key`, which steps of transactions lack, and the first operation on
+    /// other keys that may have changed it
     #[arg(long)]
     key: Option<String>,
     /// Only events of this client (the field `process`), or `nemesis` for the faults

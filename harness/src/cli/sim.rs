@@ -61,8 +61,8 @@ impl Args {
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     let (output, run) = (&args.options.output, args.run()?);
-    let why = "--events cannot show a run that ends early with --fail-fast; omit one of them";
-    ensure!(!(args.events && run.plan.fail_fast), usage_error(why));
+    let why = "--events cannot show a run with --fail-fast unless it is shrunk; add --shrink";
+    ensure!(!args.events || !run.plan.fail_fast || args.shrink, usage_error(why));
     let mut done = output.run_and_print(run)?;
     if args.shrink && done.verdict.valid == Valid::False {
         let shrunk = hunt::reduce(&done, output.quiet)?;

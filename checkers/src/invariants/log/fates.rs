@@ -3,11 +3,11 @@
 
 use super::super::Findings;
 use super::consumers::{Reading, Readings, Span, start};
-use super::steps::{Message, Step, Steps};
+use super::steps::{Message, Step, Steps, assigned_logs};
 use super::{describe, name};
 use crate::history::{EventType, OpIndex, OpView};
 use crate::linearizable::describe::counted;
-use crate::transactions;
+use crate::{FxSet, final_phase, transactions};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The known facts about a log.
@@ -95,6 +95,32 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         let who = if has_aborts { "no committed operation" } else { "consumers never" };
         findings.undecided(|| format!("{who} polled {unread}, {why}"));
     }
+}
+
+/// Names a node that never returned an acknowledged message, although another one did and the
+/// final phase of a run has waited for all. Otherwise the message would only count as late.
+pub(super) fn stalled(steps: &Steps<'_>) -> Option<String> {
+    let history = steps.history;
+    let begin = final_phase::complete(history).filter(|_| history.is_run())?.index;
+    let mut due: BTreeMap<&str, (BTreeSet<u32>, FxSet<u32>)> = BTreeMap::new();
+    for op in history.ops().filter(|op| op.invoke.index > begin && op.f().as_str() == "assign") {
+        let logs = assigned_logs(op.input()).filter_map(|(log, _)| steps.known_key(log));
+        due.entry(op.invoke.node()?).or_default().0.extend(logs);
+    }
+    for step in steps.polled.iter().filter(|step| steps.op(step.txn).invoke.index > begin) {
+        due.entry(steps.op(step.txn).invoke.node()?).or_default().1.insert(step.message);
+    }
+    let is_due = |it: &Message<'_>| {
+        it.last_polled > Some(begin)
+            && it.sender.is_some_and(|txn| steps.op(txn).outcome == EventType::Ok)
+    };
+    let mut messages = steps.messages.iter().zip(0..).filter(|(it, _)| is_due(it));
+    messages.find_map(|(message, number)| {
+        let mut nodes = due.iter().filter(|(_, (logs, _))| logs.contains(&message.key));
+        let (node, _) = nodes.find(|(_, (_, polled))| !polled.contains(&number))?;
+        let message = describe(steps, number);
+        Some(format!("no poll at {node} returned {message} within the recovery time"))
+    })
 }
 
 fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
