@@ -455,7 +455,7 @@ pub(crate) fn replica<'a>(op: &OpView<'a>) -> Replica<'a> {
 /// Returns the replicas that must have caught up: those of the operations `f` that began `after` an
 /// event, from the first with the field `final?` on. Each has the invocation of its last one. A
 /// process counts as a replica only if it read after the key had `settled`. Without this field, the
-/// nodes count that were asked after `mark`, the event [`FINAL_PHASE`]; a run records them itself.
+/// nodes count that were asked after `mark`, the event [`FINAL_PHASE`].
 pub(crate) fn final_replicas<'a>(
     group: &KeyGroup<'a>,
     f: &str,
@@ -479,7 +479,7 @@ pub(crate) fn final_replicas<'a>(
         is_late(op) && counts(op.process())
     };
     let finals = finals().filter(|op| !node(op).is_empty() || is_replica(op));
-    let mark = mark.filter(|_| !group.history().is_run() && !reads().any(|op| is_final(&op)));
+    let mark = mark.filter(|_| !reads().any(|op| is_final(&op)));
     let marked = reads().filter(|op| mark.is_some_and(|it| it < op.invoke.index));
     let finals = finals.chain(marked.filter(|op| !node(op).is_empty()));
     finals.map(|op| (replica(&op), op.invoke.index)).collect()

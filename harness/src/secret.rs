@@ -46,9 +46,10 @@ pub fn hide(text: &str) -> String {
         // The escapes of TOML are those of JSON.
         let parsed = serde_json::from_str(&format!("\"{password}\"")).ok();
         // A shell or a parser may end the password earlier, or remove the space around it.
-        let inner = password.strip_circumfix('{', '}').unwrap_or(password).trim_start_matches('\\');
-        let bare = inner.trim().split([')', '|', '<', '>', '}', ',']).next();
-        let forms = [password.to_owned(), decode(password)].into_iter().chain(parsed);
+        let bare =
+            password.trim_start_matches('\\').trim().split([')', '|', '<', '>', '}', ',']).next();
+        let forms = [password.to_owned(), decode(password), password.replace("}}", "}")];
+        let forms = forms.into_iter().chain(parsed);
         locked(&PASSWORDS).extend(forms.chain(bare.map(str::to_owned)));
     }
     shown.push_str(&text[at..]);
@@ -264,9 +265,21 @@ fn query_ends(text: &str, begin: usize) -> Option<&'static str> {
     }
 }
 
+/// Checks whether a character may be in the name of an option or a placeholder.
+fn is_inner(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '-' || c == '_'
+}
+
 /// Returns a text after its opening quotes, and the length of the value that begins it. Without
 /// quotes, that lasts until a character `ends` it.
 fn unquote(value: &str, ends: impl Fn(char) -> bool) -> (&str, usize) {
+    // ODBC quotes with braces, and doubles a closing one. A placeholder has only a word in them.
+    if let Some(inner) = value.strip_prefix('{').filter(|it| !it.starts_with('{'))
+        && let Some(length) = inner.lines().next().and_then(|it| it.replace("}}", "  ").find('}'))
+        && !inner[..length].chars().all(is_inner)
+    {
+        return (inner, length);
+    }
     // Within single quotes, a shell needs `'\''` for one.
     let nested = [r"'\'", r"'\\'"].iter().find_map(|it| value.strip_prefix(it));
     let value = nested.filter(|it| it.starts_with('\'')).unwrap_or(value);
@@ -296,7 +309,6 @@ fn unquote(value: &str, ends: impl Fn(char) -> bool) -> (&str, usize) {
 fn passwords(text: &str) -> Vec<Range<usize>> {
     let urls = text.match_indices("://");
     let mut found: Vec<_> = urls.filter_map(|(at, _)| password_of_url(text, at + 3)).collect();
-    let is_inner = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let mut at = 0;
     while let Some(begin) = text[at..].find(is_inner).map(|begin| at + begin) {
         let end = text[begin..].find(|c| !is_inner(c)).map_or(text.len(), |length| begin + length);
@@ -344,11 +356,10 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
     }
     found.retain(|range| {
         let password = &text[range.clone()];
-        // ODBC quotes a password with braces.
-        let name =
-            password.strip_prefix('{').and_then(|it| it.trim_start_matches('{').split('}').next());
-        let is_placeholder = password.ends_with('}')
-            && name.is_some_and(|it| it == MARK || it.chars().all(is_inner));
+        let name = password
+            .strip_circumfix('{', '}')
+            .and_then(|it| it.trim_matches('{').split('}').next());
+        let is_placeholder = name.is_some_and(|it| it == MARK || it.chars().all(is_inner));
         !HARMLESS.contains(&password) && !is_placeholder
     });
     found.sort_by_key(|range| range.start);
@@ -386,7 +397,7 @@ mod tests {
             ("nats://me@x.org:p@h:1 redis://p@w@h:1", "nats://me@x.org:*@h:1 redis://*@h:1"),
             ("'host=h password=a,b user=c'", "'host=h password=* user=c'"),
             ("-o use_token=true,ro,password={pw},ro", "-o use_token=true,ro,password={pw},ro"),
-            ("UID=sa;PWD={a$b} redis://:{c!d}@h", "UID=sa;PWD=* redis://:*@h"),
+            ("f(PWD={a; b}) PWD={c}}d};x redis://:{e!f}@h", "f(PWD={*}) PWD={*};x redis://:*@h"),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
@@ -473,8 +484,8 @@ mod tests {
         assert_eq!(mask(r#"~8"a\b"#), MARK);
         hide("x=$(db --password=~9abc)");
         assert_eq!(mask("~9abc"), MARK);
-        hide("UID=sa;PWD={~10abc} --secret={data}/key");
-        assert_eq!([mask("~10abc"), mask("database")], [MARK, "database"]);
+        hide("UID=sa;PWD={~10a;b}}c}, --secret={data}/key");
+        assert_eq!([mask("~10a;b}c"), mask("database")], [MARK, "database"]);
         hide_option("token", "Zq1x+b/c=");
         assert_eq!([mask("Zq1x%2Bb%2Fc%3D"), mask("Zq1x%2Bb/c%3D")], [MARK; 2]);
         reveal_url("http://u:hunter%32@h", true).unwrap();

@@ -7,13 +7,13 @@
 //! the one that most reads show. Until the accounts certainly exist, because they have initial
 //! balances, or an `open` or a read with balances has ended, a read may show no balance at all.
 //! If reads may be stale, it always may, unless sessions are promised and its client has seen
-//! balances or opened the bank; if a final read shows none, the verdict is then "unknown". A list contains the balances of accounts 0, 1, ... Sums
-//! are exact. A read with a balance that is not an integer is not checked, and the verdict is then
-//! at best "unknown". Each key is a bank of its own. The caller's [`Rules`] take precedence over
-//! all this.
+//! balances or opened the bank; if a final read shows none, the verdict is then "unknown". A list
+//! contains the balances of accounts 0, 1, ... Sums are exact. A read with a balance that is not an
+//! integer is not checked, and the verdict is then at best "unknown". Each key is a bank of its
+//! own. The caller's [`Rules`] take precedence over all this.
 
 use super::{Findings, is_granted, results};
-use crate::final_phase::{self, is_final, node, of_key};
+use crate::final_phase::{self, is_final, of_key, replica};
 use crate::history::EventType::{Fail, Info};
 use crate::history::{History, KeyGroup, OpIndex, OpView, Partition};
 use crate::linearizable::describe::describe;
@@ -79,7 +79,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
             Err(why) => return CheckerReport::unknown(why),
         };
         let opened = bank.opened.take_if(|_| has_stale_reads || !history.has_real_time());
-        // The nodes whose last final read shows no accounts.
+        // The replicas whose last final read shows no accounts.
         let (mut saw_accounts, mut empty) = (BTreeSet::new(), BTreeSet::new());
         for op in group.ops() {
             if op.f().as_str() == "open" && is_granted(&op) {
@@ -95,14 +95,14 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
             } else if check_read(&bank, op, balances, may_be_empty, &mut findings) {
                 reads.insert(op.position);
                 saw_accounts.insert(op.process());
-                empty.remove(node(&op));
+                empty.remove(&replica(&op));
             } else if opened.is_some()
                 && (is_final(&op) || mark.is_some_and(|it| it < op.invoke.index))
             {
-                empty.insert(node(&op));
+                empty.insert(replica(&op));
             }
         }
-        if let Some(at) = empty.first().map(|node| final_phase::at(node)) {
+        if let Some(at) = empty.first().map(|(node, _)| final_phase::at(node)) {
             findings
                 .undecided(|| format!("the final read{at} shows no accounts, but may be stale"));
         }

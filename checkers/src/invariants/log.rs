@@ -37,7 +37,7 @@
 //! decides. But a message that a later poll returns was only late. Except in the final phase of a
 //! run, the consumer may also have been slow if it got nothing of a log that had messages, or lacks
 //! one that a poll returned meanwhile. Its empty polls then prove no loss. If one node never
-//! returns an acknowledged message in that phase, but another does, the verdict is at best unknown.
+//! returns an acknowledged message in that phase, the verdict is at best unknown.
 //! Messages that a subscriber skips or gets again between two operations are not reported, because
 //! the database may reassign its keys. In an excerpt, any client may be a subscriber until its
 //! first `assign`. The initial value lists the messages that each log had at first, in any order.

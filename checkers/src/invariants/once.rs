@@ -32,7 +32,9 @@ pub fn check(history: &History) -> CheckerReport {
     if *history.initial() != Value::Int(0) {
         findings.need_empty_start(history);
     }
-    let (begin, mark) = (final_phase::complete(history), final_phase::mark(history));
+    let begin = final_phase::complete(history);
+    // A run needs only one node to show each effect.
+    let mark = final_phase::mark(history).filter(|_| !history.is_run());
     let mut repeated = 0;
     let has_keys = history.ops().any(|op| op.key().is_some());
     for group in history.by_key().groups() {

@@ -182,7 +182,8 @@ fn try_check(
             check(&split, &Options::default());
         if valid < report.valid {
             report.details.insert("found".into(), serde_json::json!(figures.found));
-            report = CheckerReport { valid, why, anomalies, figures, ..report };
+            report.figures.found = figures.found;
+            report = CheckerReport { valid, why, anomalies, ..report };
         }
     }
     // Operations that wrote nothing cannot explain a violation, but may show another one.

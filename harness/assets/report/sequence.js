@@ -111,6 +111,6 @@ const storyBox = (story) => {
   return el('figure', {},
     el('figcaption', { class: 'quiet' },
       el('span', {}, 'Time runs downwards, one row per event. The clocks of the services agree to about a millisecond.'),
-      ...(story.left ? [el('span', {}, `${thousands(story.left)} messages that were delivered normally are hidden.`)] : [])),
+      ...(story.left ? [el('span', {}, `${thousands(story.left)} messages are hidden.`)] : [])),
     box, content);
 };

@@ -16,6 +16,7 @@ use quorate_checkers::checker::{
     BANK, CAUSAL_REVERSE, CONVERGENCE, COUNTER, Claims, EXACTLY_ONCE, G2, LOCK, MONOTONIC, SESSION,
     SET, TOTAL_QUEUE,
 };
+use quorate_checkers::final_phase::NODE_DIED;
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
@@ -135,18 +136,25 @@ pub(super) fn doubt(
     verdict: &mut Verdict,
     recheck: impl Fn(&History) -> Verdict,
 ) -> Option<String> {
-    let (mut kinds, mut remains) = (verdict.anomaly_types.clone(), None);
-    let mut found = kinds.clone();
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
+    let readings = readings_for(history, claims, objects, verdict.anomalies.iter());
+    for (reading, why) in &readings {
+        // The loop below may skip these.
+        if claims.registers.iter().any(|model| is_unaffected(*model, why)) {
+            excuse_recovery(verdict, reading, why);
+        }
+    }
+    let (mut kinds, mut remains) = (verdict.anomaly_types.clone(), None);
+    kinds.retain(|kind| is_violation(verdict, kind));
+    let mut found = kinds.clone();
     let has_objects = is_counter || checks_by_key(history, claims);
     if has_objects && let Some(why) = excuse_changes(history, verdict) {
         return Some(why);
     }
-    for (reading, why) in readings_for(history, claims, objects, verdict.anomalies.iter()) {
+    for (reading, why) in readings {
         let is_violated = |model: Model| verdict.models.get(model.name()) == Some(&Valid::False);
         if claims.registers.iter().any(|model| is_unaffected(*model, &why) && is_violated(*model)) {
-            excuse_recovery(verdict, &reading, &why);
             continue;
         }
         let mut certain = recheck(&reading);
@@ -206,7 +214,15 @@ fn excuse_changes(history: &History, verdict: &mut Verdict) -> Option<String> {
     for (anomaly, change) in verdict.anomalies.iter_mut().zip(&changes) {
         anomaly.evidence.doubted |= change.is_some();
     }
-    changes.into_iter().reduce(Option::and)?
+    let all = verdict.anomalies.iter().zip(changes);
+    all.filter(|it| is_violation(verdict, &it.0.kind)).map(|it| it.1).reduce(Option::and)?
+}
+
+/// Checks whether a type of anomaly makes this verdict invalid. The crash of a node never does.
+fn is_violation(verdict: &Verdict, kind: &str) -> bool {
+    let is_down =
+        verdict.checkers.get(recovery::CHECKER).is_some_and(|it| it.valid == Valid::False);
+    kind != NODE_DIED && (is_down || kind != "unavailable-after-heal")
 }
 
 /// Withdraws the anomalies of recovery if a reading has none.

@@ -195,9 +195,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 fn draw(history: &History, request: &Request, verdict: &Verdict) -> Result<String> {
     let has_rows = request.claims.guarantees.contains(&&checker::CAUSAL_REVERSE);
     ensure!(!has_rows, usage_error("--dot does not support reads that return lists of rows"));
-    let is_list = |it: &ModelKind| matches!(it, ModelKind::AppendList | ModelKind::AppendString);
-    let has_lists = request.claims.objects.first().is_some_and(is_list);
-    ensure!(!has_lists, usage_error("--dot supports only transactions and registers"));
+    let fits = |it: &ModelKind| matches!(it, ModelKind::Register | ModelKind::MultiRegister);
+    let why = "--dot supports only transactions, and reads and writes of registers";
+    ensure!(request.claims.objects.first().is_none_or(fits), usage_error(why));
     let assumed = checking::as_checked(history, request, verdict);
     let (history, claims) = (assumed.as_ref().unwrap_or(history), &request.claims);
     let keys = claims.transactions.as_ref().map_or_default(|it| it.keys);

@@ -177,7 +177,8 @@ fn choose_messages<'m>(
     };
     let mut ranked = Vec::new();
     for (number, all) in about {
-        let all = &all[..all.len().min(MESSAGES_MAX)];
+        let (all, rest) = all.split_at(all.len().min(MESSAGES_MAX));
+        chosen.entry(*number).or_default().1 = rest.len();
         for message in all {
             let again = || all.iter().filter(|other| same(message, other)).count() > 1;
             let is_informative =

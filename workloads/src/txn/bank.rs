@@ -16,13 +16,13 @@
 //! attempt finds them open, it changes nothing. Faults begin only after that.
 
 use super::{complete, micro_op, read, request};
-use crate::finale::FinalPhase;
+use crate::finale::{FinalPhase, Progress, repeated};
 use crate::generator::opening::opening;
 use crate::generator::source::from_fn;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
 use crate::options::{OptionSpec, Options};
 use crate::workload::{Completion, Constructed, Workload};
-use quorate_checkers::history::{EventType, Events};
+use quorate_checkers::history::{Event, EventType, Events};
 use quorate_checkers::value::Value;
 use quorate_targets::api::txn::{Kind, MicroOp};
 use quorate_targets::api::{Outcome, Request, kv::Session};
@@ -146,8 +146,16 @@ impl Workload for Bank {
         events.iter().any(|event| event.kind() == EventType::Ok && event.f().as_str() == "open")
     }
 
-    fn finale(&mut self, _: Events<'_>) -> FinalPhase {
-        FinalPhase::at_each(&self.nodes, [Invocation::new("read")])
+    /// Reads at each node until it shows an account, because a replica may lack the opening.
+    fn finale(&mut self, main: Events<'_>) -> FinalPhase {
+        let is_open = self.is_prepared(main);
+        let progress = move |event: &Event| match event.value.as_map().unwrap_or_default() {
+            _ if event.kind != EventType::Ok => Progress::Failed,
+            all if is_open && all.iter().all(|(_, balance)| balance.is_null()) => Progress::Same,
+            _ => Progress::Complete,
+        };
+        let read = |node: &NodeId| repeated(Invocation::new("read").at(*node), progress);
+        FinalPhase::new(vec![self.nodes.iter().map(read).collect()])
     }
 
     fn probe(&self) -> Invocation {

@@ -42,9 +42,7 @@ pub(super) fn check(
     let due = due.filter(|_| final_phase.is_some());
     for place in due.chain(views().next().map(|_| None)) {
         let own = views().filter(|view| place.is_none_or(|it| it == replica(&view.op)));
-        let newest = feed.newest(|seen| {
-            place.is_some() || !seen.is_polled || seen.op.end() < final_phase || !is_run
-        });
+        let newest = feed.newest(|seen| !seen.is_polled || seen.op.end() < final_phase || !is_run);
         let newest = newest.unwrap_or(0);
         match own.map(|view| view.position).max() {
             None => findings.undecided(|| "a final read of the view got no answer".to_owned()),

@@ -97,8 +97,8 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     }
 }
 
-/// Names a node that never returned an acknowledged message, although another one did and the
-/// final phase of a run has waited for all. Otherwise the message would only count as late.
+/// Names a node that never returned an acknowledged message, although the final phase of a run has
+/// waited for all. Otherwise, a poll at another node or before that phase would be enough.
 pub(super) fn stalled(steps: &Steps<'_>) -> Option<String> {
     let history = steps.history;
     let begin = final_phase::complete(history).filter(|_| history.is_run())?.index;
@@ -110,10 +110,8 @@ pub(super) fn stalled(steps: &Steps<'_>) -> Option<String> {
     for step in steps.polled.iter().filter(|step| steps.op(step.txn).invoke.index > begin) {
         due.entry(steps.op(step.txn).invoke.node()?).or_default().1.insert(step.message);
     }
-    let is_due = |it: &Message<'_>| {
-        it.last_polled > Some(begin)
-            && it.sender.is_some_and(|txn| steps.op(txn).outcome == EventType::Ok)
-    };
+    let is_due =
+        |it: &Message<'_>| it.sender.is_some_and(|it| steps.op(it).outcome == EventType::Ok);
     let mut messages = steps.messages.iter().zip(0..).filter(|(it, _)| is_due(it));
     messages.find_map(|(message, number)| {
         let mut nodes = due.iter().filter(|(_, (logs, _))| logs.contains(&message.key));
