@@ -273,13 +273,6 @@ fn is_inner(c: char) -> bool {
 /// Returns a text after its opening quotes, and the length of the value that begins it. Without
 /// quotes, that lasts until a character `ends` it.
 fn unquote(value: &str, ends: impl Fn(char) -> bool) -> (&str, usize) {
-    // ODBC quotes with braces, and doubles a closing one. A placeholder has only a word in them.
-    if let Some(inner) = value.strip_prefix('{').filter(|it| !it.starts_with('{'))
-        && let Some(length) = inner.lines().next().and_then(|it| it.replace("}}", "  ").find('}'))
-        && !inner[..length].chars().all(is_inner)
-    {
-        return (inner, length);
-    }
     // Within single quotes, a shell needs `'\''` for one.
     let nested = [r"'\'", r"'\\'"].iter().find_map(|it| value.strip_prefix(it));
     let value = nested.filter(|it| it.starts_with('\'')).unwrap_or(value);
@@ -302,6 +295,16 @@ fn unquote(value: &str, ends: impl Fn(char) -> bool) -> (&str, usize) {
         is_end
     });
     (value, length.unwrap_or(value.len()))
+}
+
+/// Like [`unquote`], for the braces of ODBC, in which a closing one is doubled. A placeholder has
+/// only a word in them.
+fn unbrace(value: &str, ends: impl Fn(char) -> bool) -> Option<(&str, usize)> {
+    let value = value.strip_prefix('{')?;
+    let length = value.lines().next()?.replace("}}", "  ").find('}')?;
+    let is_whole = value[length + 1..].chars().next().is_none_or(|c| ends(c) || "),".contains(c));
+    let is_password = !value[..length].contains('{') && !value[..length].chars().all(is_inner);
+    (is_whole && is_password).then_some((value, length))
 }
 
 /// Finds the passwords in a text: `://USER:PASSWORD@`, `password=PASSWORD`,
@@ -348,11 +351,16 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let query = query_ends(text, begin).filter(|_| !value.starts_with(MARK));
         let stops = query.unwrap_or(if is_option { "\"'`\\;&," } else { "\"'`\\;&" });
         let ends = |c: char| c.is_whitespace() || stops.contains(c);
-        let (value, length) = unquote(value, ends);
+        let braced = unbrace(value, ends).filter(|_| separator == "=");
+        let (value, length) = braced.unwrap_or_else(|| unquote(value, ends));
         let begin = text.len() - value.len();
         found.push(begin..begin + length);
-        // A quote may have closed a text of the shell, so that another password follows.
-        at = if text[..begin].trim_end().ends_with(['\'', '"']) { begin } else { begin + length };
+        // A quote may have closed a text of the shell, and braces may hold another password.
+        at = if text[..begin].trim_end().ends_with(['\'', '"', '{']) {
+            begin
+        } else {
+            begin + length
+        };
     }
     found.retain(|range| {
         let password = &text[range.clone()];
@@ -398,6 +406,9 @@ mod tests {
             ("'host=h password=a,b user=c'", "'host=h password=* user=c'"),
             ("-o use_token=true,ro,password={pw},ro", "-o use_token=true,ro,password={pw},ro"),
             ("f(PWD={a; b}) PWD={c}}d};x redis://:{e!f}@h", "f(PWD={*}) PWD={*};x redis://:*@h"),
+            ("password={a.b}c", "password=*"),
+            ("--token={all:{node}} --password a {ip}", "--token=* --password * {ip}"),
+            (r#"{"secret": { "password": "a"}}"#, r#"{"secret": * "password": "*"}}"#),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),

@@ -199,7 +199,7 @@ fn try_check(
 }
 
 /// Removes the anomalies that are not among the `certain` ones, if there are any, and the counts of
-/// their kinds. The others keep their words, which show all reads.
+/// their kinds unless all were listed. The others keep their words, which show all reads.
 fn keep_certain(report: &mut CheckerReport, certain: Vec<Anomaly>) {
     let is_doubted = |it: &mut Anomaly| {
         !certain.is_empty() && !certain.iter().any(|one| one.kind == it.kind && one.ops == it.ops)
@@ -208,13 +208,12 @@ fn keep_certain(report: &mut CheckerReport, certain: Vec<Anomaly>) {
     if report.anomalies.is_empty() {
         report.anomalies = certain;
     }
-    for anomaly in doubted {
-        report.figures.found.remove(anomaly.kind.as_str());
-        let left = report.anomalies.iter().filter(|it| it.kind == anomaly.kind).count();
-        if let Some(found) = report.details.get_mut("found").and_then(|it| it.as_object_mut()) {
-            found.insert(anomaly.kind, left.into());
-            found.retain(|_, count| *count != 0);
-        }
+    for kind in doubted.iter().map(|it| it.kind.as_str()).collect::<BTreeSet<_>>() {
+        let count = |all: &[Anomaly]| all.iter().filter(|it| it.kind == kind).count() as u64;
+        let (left, found) = (count(&report.anomalies), &mut report.figures.found);
+        let old = found.remove_entry(kind).filter(|it| left > 0 && it.1 == left + count(&doubted));
+        found.extend(old.map(|(kind, _)| (kind, left)));
+        report.details.insert("found".into(), serde_json::json!(found));
         report.why = report.anomalies.first().map(|it| it.explanation.clone());
     }
 }

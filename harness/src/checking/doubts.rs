@@ -168,7 +168,7 @@ pub(super) fn doubt(
         // Later readings combine the earlier ones, so they excuse more.
         remains = without_positions(&reading, &certain);
         let remaining = Remaining::of(&reading, &certain);
-        for anomaly in &mut verdict.anomalies {
+        for anomaly in verdict.anomalies.iter_mut().filter(|it| it.kind != NODE_DIED) {
             // A second effect is wrong whichever attempts succeeded, and any release ends a hold.
             let matters =
                 |op: &OpView<'_>| op.verb() != "release" && has_other_outcome(&reading, op);
@@ -186,7 +186,8 @@ pub(super) fn doubt(
     let doubted: BTreeSet<_> = doubted.map(|anomaly| anomaly.kind.clone()).collect();
     verdict.anomalies.sort_by_key(|anomaly| anomaly.evidence.doubted);
     verdict.notes.extend(doubted.iter().map(|kind| format!("an anomaly {kind} {PARTLY}")));
-    if let Some(first) = verdict.anomalies.first().filter(|_| !doubted.is_empty()) {
+    let first = verdict.anomalies.iter().find(|it| it.kind != NODE_DIED);
+    if let Some(first) = first.filter(|_| !doubted.is_empty()) {
         let remains = remains.filter(|_| first.evidence.doubted);
         verdict.why = Some(remains.clone().unwrap_or_else(|| first.explanation.clone()));
         verdict.notes.extend(remains);

@@ -3,7 +3,7 @@
 use super::doubts::{Remaining, UNCAUSED, is_excerpt, reorder};
 use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
-use quorate_checkers::ambiguity::accesses;
+use quorate_checkers::ambiguity::{accesses, change_of_other_keys};
 use quorate_checkers::checker::{
     self, BANK, COUNTER, Case, Claims, FEED, LOG, MONOTONIC, ORDERS, TIMESTAMPS, WATCH,
 };
@@ -49,7 +49,7 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
         && claims.objects.iter().any(|kind| kind.is_container())
         && history.with_earlier_writes().is_some();
     let linearizable = claims.objects.first().filter(|_| !has_older_items).and_then(|kind| {
-        let certain = (!request.starts_empty).then(|| certain_reading(history));
+        let certain = (!request.starts_empty).then(|| certain_reading(history, verdict));
         linearizable::minimize(certain.as_ref().unwrap_or(history), *kind, &options)
             .filter(|part| is_beyond_doubt(when_written(part), whole) || stop())
     });
@@ -250,10 +250,18 @@ fn check_part(mut part: History, whole: Whole<'_>) -> (History, Verdict) {
 }
 
 /// Returns the history without the refusals and the order that its reader has only assumed.
-/// Otherwise it may shrink to a violation that is due to these assumptions.
-fn certain_reading(history: &History) -> History {
+/// Otherwise it may shrink to a violation that is due to these assumptions. The same holds for the
+/// keys whose violations a change of several keys may explain.
+fn certain_reading(history: &History, verdict: &Verdict) -> History {
     let unrefused = history.without_assumed_refusals();
-    let marked = linearizable::original(unrefused.as_ref().unwrap_or(history));
+    let mut marked = linearizable::original(unrefused.as_ref().unwrap_or(history));
+    let change = change_of_other_keys(history);
+    let excused = verdict.anomalies.iter().filter(|it| it.evidence.doubted && change(it).is_some());
+    let keys: BTreeSet<_> =
+        excused.flat_map(|it| history.ops_at(&it.ops)).map(|op| op.key()).collect();
+    if !keys.is_empty() {
+        marked = marked.part(|op| !keys.contains(&op.key()), |_| true);
+    }
     reorder(&marked).map_or(marked, |it| it.0)
 }
 

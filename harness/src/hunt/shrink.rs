@@ -136,7 +136,7 @@ pub fn shrink(
     }
     // Trials do not stop at the first violation.
     let plan = Plan { is_shrunk: true, fail_fast: false, ..best };
-    Ok(ShrunkRun { after, plan, failure, before, runs })
+    Ok(ShrunkRun { plan, failure, before, after, runs })
 }
 
 impl Size {
