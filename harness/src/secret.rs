@@ -302,8 +302,9 @@ fn unquote(value: &str, ends: impl Fn(char) -> bool) -> (&str, usize) {
 fn unbrace(value: &str, ends: impl Fn(char) -> bool) -> Option<(&str, usize)> {
     let value = value.strip_prefix('{')?;
     let length = value.lines().next()?.replace("}}", "  ").find('}')?;
-    let is_whole = value[length + 1..].chars().next().is_none_or(|c| ends(c) || "),".contains(c));
-    let is_password = !value[..length].contains('{') && !value[..length].chars().all(is_inner);
+    let is_whole = value[length + 1..].chars().next().is_none_or(|c| ends(c) || ")],".contains(c));
+    let is_template = value[..length].contains('{') && value[..length].contains("}}");
+    let is_password = !is_template && !value[..length].chars().all(is_inner);
     (is_whole && is_password).then_some((value, length))
 }
 
@@ -351,7 +352,7 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let query = query_ends(text, begin).filter(|_| !value.starts_with(MARK));
         let stops = query.unwrap_or(if is_option { "\"'`\\;&," } else { "\"'`\\;&" });
         let ends = |c: char| c.is_whitespace() || stops.contains(c);
-        let braced = unbrace(value, ends).filter(|_| separator == "=");
+        let braced = unbrace(value, ends).filter(|_| separator.trim() == "=");
         let (value, length) = braced.unwrap_or_else(|| unquote(value, ends));
         let begin = text.len() - value.len();
         found.push(begin..begin + length);
@@ -407,6 +408,7 @@ mod tests {
             ("-o use_token=true,ro,password={pw},ro", "-o use_token=true,ro,password={pw},ro"),
             ("f(PWD={a; b}) PWD={c}}d};x redis://:{e!f}@h", "f(PWD={*}) PWD={*};x redis://:*@h"),
             ("password={a.b}c", "password=*"),
+            ("PWD={a{b;c} [Password = {d;e}]", "PWD={*} [Password = {*}]"),
             ("--token={all:{node}} --password a {ip}", "--token=* --password * {ip}"),
             (r#"{"secret": { "password": "a"}}"#, r#"{"secret": * "password": "*"}}"#),
             ("db -o password=a,user=b", "db -o password=*,user=b"),

@@ -79,7 +79,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
             Err(why) => return CheckerReport::unknown(why),
         };
         let opened = bank.opened.take_if(|_| has_stale_reads || !history.has_real_time());
-        let mark = mark.filter(|_| !group.ops().any(|op| is_final(&op)));
+        let mark = mark.filter(|_| !results(group.ops(), "read").any(|it| is_final(&it.0)));
         // The replicas whose last final read shows no accounts.
         let (mut saw_accounts, mut empty) = (BTreeSet::new(), BTreeSet::new());
         for op in group.ops() {

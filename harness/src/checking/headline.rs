@@ -135,7 +135,15 @@ pub fn main_anomaly(verdict: &Verdict) -> Option<&Anomaly> {
     // A crashed node often explains everything else. Nodes that do not answer are often only a
     // consequence.
     let rank = |it: &&Anomaly| (it.kind != NODE_DIED, it.checker == recovery::CHECKER);
-    verdict.anomalies.iter().min_by_key(rank).filter(|_| verdict.valid == Valid::False)
+    named(verdict).min_by_key(rank).filter(|_| verdict.valid == Valid::False)
+}
+
+/// Returns the anomalies that a headline may name. Beside only doubtful ones, the crash of a node
+/// would seem to be the violation.
+fn named(verdict: &Verdict) -> impl Iterator<Item = &Anomaly> {
+    let others = verdict.anomalies.iter().filter(|it| it.kind != NODE_DIED);
+    let are_doubted = others.map(|it| it.evidence.doubted).min() == Some(true);
+    verdict.anomalies.iter().filter(move |it| it.kind != NODE_DIED || !are_doubted)
 }
 
 /// Answers the user's question about certain models, whatever the run's target guarantees:
@@ -317,7 +325,7 @@ struct Count {
 fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
     let mut counts: Vec<(&str, Count)> = Vec::new();
     let all = || verdict.anomalies.iter();
-    for Anomaly { kind, checker, .. } in all().filter(|anomaly| !anomaly.evidence.doubted) {
+    for Anomaly { kind, checker, .. } in named(verdict).filter(|it| !it.evidence.doubted) {
         if counts.iter().any(|(known, _)| known == kind) {
             continue;
         }
