@@ -147,6 +147,9 @@ pub(crate) fn begin_of_reads(history: &History) -> Option<EventView<'_>> {
 /// The reason why nothing is final for a key that [`KeyPhase::is_left_out`].
 pub(crate) const LEFT_OUT: &str = "no final read was answered after the last change";
 
+/// How the reason ends if the final phase of a run has waited for a node in vain.
+pub(crate) const TOO_LATE: &str = "within the recovery time; if it is only slow, raise --recovery";
+
 /// The final phase of one key.
 #[derive(Clone, Copy)]
 pub(crate) struct KeyPhase {

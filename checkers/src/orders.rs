@@ -50,6 +50,8 @@ const NAMES: [&str; 8] = ["place", "cancel", "read", "balance", "stock", "drain"
 const LACKS_AMOUNTS: &str = "the amounts do not add up, but an audit lacks some; record `initial`, \
                              and `change`, `after` and a listed account for each effect";
 
+const NONE_CONFIRMED: &str = "no order was confirmed; check that each account opens with enough";
+
 /// Guarantees to check beyond those that every saga has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
@@ -112,6 +114,8 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
     let counts = isolation.counts(&facts);
     findings.detail("ended", json!(counts.ended));
     findings.detail("compensated", counts.compensated);
+    // A service that refuses everything is atomic, too.
+    let is_idle = history.is_run() && !counts.ended.contains_key("confirmed");
     findings.figures.orders = (!facts.orders.is_empty()).then_some(counts);
     findings.detail("isolation", isolation.report(&facts));
     if options.isolated {
@@ -136,5 +140,5 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
     if let Some(why) = why.or_else(|| liveness::undated(&facts)) {
         findings.undecided(|| why);
     }
-    findings.report(1, "")
+    findings.report(usize::from(!is_idle), NONE_CONFIRMED)
 }

@@ -266,7 +266,7 @@ fn query_ends(text: &str, begin: usize) -> Option<&'static str> {
 }
 
 /// Checks whether a character may be in the name of an option or a placeholder.
-fn is_inner(c: char) -> bool {
+pub(crate) fn is_inner(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '-' || c == '_'
 }
 

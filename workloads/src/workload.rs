@@ -89,11 +89,11 @@ pub fn is_change(f: &str, value: &Value) -> bool {
 }
 
 /// Checks whether an operation that returned this `result` has changed something. A delete has not
-/// if its transaction found no row.
+/// if its transaction found no row, nor has an order that was refused.
 pub fn has_changed(f: &str, result: &Value) -> bool {
     let finds_nothing = |step: &Value| matches!(step.as_list(), Some([f, _, Value::Null]) if f.as_str() == Some("r"));
     let is_idle = has_step(result, &["delete"]) && result.items_or_self().iter().any(finds_nothing);
-    is_change(f, result) && !is_idle
+    is_change(f, result) && !is_idle && (f, result.as_str()) != ("place", Some("refused"))
 }
 
 /// Checks whether the value of an operation is a transaction with a step that writes.
@@ -101,7 +101,8 @@ pub fn has_writes(value: &Value) -> bool {
     has_step(value, &["w", "append", "insert"])
 }
 
-fn has_step(value: &Value, names: &[&str]) -> bool {
+/// Checks whether the value of an operation is a transaction with a step of one of these names.
+pub fn has_step(value: &Value, names: &[&str]) -> bool {
     let steps = value.as_list().unwrap_or_default().iter();
     steps.filter_map(|step| step.as_list()?.first()?.as_str()).any(|name| names.contains(&name))
 }

@@ -167,21 +167,33 @@ pub fn check(history: &History) -> CheckerReport {
     findings.report(count, "no watch reported a change")
 }
 
-/// Names a node whose watches did not reach the last put, although a run has waited for that.
+/// Names a node or an open watch that did not reach the last put, although a run has waited for
+/// that. A new watch only replays old changes, so it cannot stand in for one that missed new ones.
 fn stalled(history: &History, store: &Store<'_>) -> Option<String> {
     let begin = final_phase::complete(history).filter(|_| history.is_run())?.index;
-    let (newest, _) = store.puts.iter().rfind(|(_, put)| put.output().is_some())?;
+    let (newest, put) = store.puts.iter().rfind(|(_, put)| put.output().is_some())?;
     // The store may be ahead of the changes in a message.
     let is_last = |it: Message<'_>| {
         it.changes.last().map_or(it.revision, |((revision, _), _)| *revision) >= *newest
     };
-    let mut reached = BTreeMap::new();
-    for op in history.ops().filter(|op| op.invoke.index > begin) {
-        let mut messages = op.output().and_then(messages).into_iter().flatten();
-        *reached.entry(op.invoke.node()?).or_insert(false) |= messages.any(is_last);
+    let (mut reached, mut waiting) = (BTreeMap::new(), BTreeMap::new());
+    for op in history.ops().filter(|op| op.f().as_str() == "watch") {
+        let has_last = op.output().and_then(messages).into_iter().flatten().any(is_last);
+        let was_waiting = waiting.remove(&op.process()).is_some();
+        let is_due = |start| if start == 0 { op.precedes(put) } else { start <= *newest };
+        if op.output().is_some() && !has_last && op.input().as_int().map_or(was_waiting, is_due) {
+            waiting.insert(op.process(), op);
+        }
+        if op.invoke.index > begin {
+            *reached.entry(op.invoke.node()?).or_insert(false) |= has_last;
+        }
     }
-    let (node, _) = reached.into_iter().find(|(_, has_reached)| !has_reached)?;
-    Some(format!("no watch at {node} reached revision {newest} within the recovery time"))
+    let why = format!("revision {newest} {}", final_phase::TOO_LATE);
+    if let Some((node, _)) = reached.into_iter().find(|(_, has_reached)| !has_reached) {
+        return Some(format!("no watch at {node} reached {why}"));
+    }
+    let (client, op) = waiting.into_iter().find(|(_, op)| op.invoke.index > begin)?;
+    Some(format!("the watch of client {client} at {} did not reach {why}", op.invoke.node()?))
 }
 
 pub(super) fn malformed(op: &OpView<'_>, findings: &mut Findings) {

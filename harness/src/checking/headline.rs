@@ -132,9 +132,8 @@ pub fn finding(verdict: &Verdict) -> Option<String> {
 
 /// Returns the most important anomaly of an invalid history.
 pub fn main_anomaly(verdict: &Verdict) -> Option<&Anomaly> {
-    // A crashed node often explains everything else. Nodes that do not answer are often only a
-    // consequence.
-    let rank = |it: &&Anomaly| (it.kind != NODE_DIED, it.checker == recovery::CHECKER);
+    // Nodes that do not answer are often only a consequence, above all of a crash.
+    let rank = |it: &&Anomaly| (it.checker == recovery::CHECKER, it.kind != NODE_DIED);
     named(verdict).min_by_key(rank).filter(|_| verdict.valid == Valid::False)
 }
 

@@ -182,12 +182,13 @@ fn load_plan(path: &Path, missing: &mut Vec<String>) -> Option<Plan> {
     plan.inspect_err(|why| missing.push(format!("{why}{NO_PLAN}"))).ok()
 }
 
-/// Fails if writing `output` would destroy the history at `input`.
+/// Fails if writing `output` would destroy the history at `input`, or its plan.
 pub fn protect(input: &Path, output: &Path) -> Result<()> {
     let why = format!("input and output are the same file, {}; name another", output.display());
     let input = if input == Path::new(STDIN) { PathBuf::from("/dev/stdin") } else { newest(input) };
     let own = Some(input.join(file::HISTORY)).filter(|file| file.is_file());
     let mut files = vec![own.or_else(|| jepsen_history(&input)).unwrap_or_else(|| input.clone())];
+    files.push(files[0].with_file_name(file::PLAN));
     let parts = [numbered::<u64>(&input, "T", ".log"), etcd_files(&input)];
     files.extend(parts.into_iter().flat_map(Result::unwrap_or_default).map(|(_, path)| path));
     if files.iter().any(|file| is_same(file, output)) { Err(usage_error(why)) } else { Ok(()) }

@@ -7,7 +7,7 @@ use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
-use quorate_workloads::workload::{self, has_changed, has_writes};
+use quorate_workloads::workload::{self, has_changed, has_step, has_writes};
 use std::collections::BTreeSet;
 
 /// If no larger share of the operations succeeds after the first fault, the run has tested nothing.
@@ -39,6 +39,10 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     let mut writers = case.history.ops().filter(|op| has_writes(op.input())).peekable();
     if writers.peek().is_some() && writers.all(|op| op.outcome != EventType::Ok) {
         return Some(NO_WRITES.to_owned());
+    }
+    let deletes = || case.history.ops().filter(|op| has_step(op.input(), &["delete"]));
+    if deletes().all(|op| op.outcome != EventType::Ok) && deletes().count() >= SUCCESSES_MIN {
+        return Some("no transaction that deletes succeeded".to_owned());
     }
     // Weak models allow a database to store nothing, and a bank keeps its total that way.
     let may_forget = case.claims.transactions.is_some()
@@ -216,6 +220,24 @@ mod tests {
             let step = |f: &str, value: &Value| Value::list([f.into(), 1.into(), value.clone()]);
             let steps = Value::list([step("r", &found), step("delete", &Value::Null)]);
             assert_eq!(has_changed("txn", &steps), !found.is_null());
+        }
+    }
+
+    #[test]
+    fn a_refused_order_does_not_end_a_stall() {
+        assert!(has_changed("place", &"placed".into()) && !has_changed("place", &"refused".into()));
+    }
+
+    #[test]
+    fn a_delete_must_succeed() {
+        for last in ["ok", "fail"] {
+            let delete = |outcome| op("txn", r#"[["delete",1,null]]"#, Some(outcome));
+            let mut events = vec![delete("fail"); 20];
+            events.extend([delete(last), phase(final_phase::FINAL_PHASE)]);
+            let history = &history(&events);
+            let claims = &Claims { needs_faults: Some(false), ..Claims::default() };
+            let why = incomplete(&Case { history, claims, threads: 1, stop: &|| false });
+            assert_eq!(why.is_none(), last == "ok", "{why:?}");
         }
     }
 

@@ -743,12 +743,14 @@ fn a_check_does_not_overwrite_its_history() {
     }
     complaint(&quorate(bench.path(), &["compare", file, "--html", file]), 254);
     fs::create_dir_all(bench.path().join("x/client-1")).unwrap();
-    for (input, part) in [("-", file), ("x", "x/T0.log"), ("x", "x/client-1/watch.json")] {
+    let parts = [("x", "x/T0.log"), ("x", "x/client-1/watch.json"), (".", "plan.json")];
+    for (input, part) in [("-", file)].into_iter().chain(parts) {
         fs::write(bench.path().join(part), lines(&STALE)).unwrap();
         let stdin = File::open(bench.path().join(part)).unwrap();
         let same = command(bench.path(), &["check", input, "--dot", part]).stdin(stdin).output();
         assert!(complaint(&same.unwrap(), 254).contains("the same file"), "{part}");
     }
+    fs::remove_file(bench.path().join("plan.json")).unwrap();
     let kept = quorate(bench.path(), &["convert", ".", "-", "--to", "jsonl"]);
     assert_eq!(expect(&kept, 0).lines().count(), STALE.len());
     let small = expect(&quorate(bench.path(), &["check", file, "--minimal", "-"]), 1);

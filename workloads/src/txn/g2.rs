@@ -13,8 +13,10 @@ use super::{Transactions, micro_op, rows_or_argument};
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
 use crate::workload::Workload;
+use quorate_checkers::history::{EventType, Events};
 use quorate_targets::api::txn::{Kind, MicroOp};
 use quorate_targets::node::NodeId;
+use std::collections::BTreeSet;
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(nodes: &[NodeId]) -> Box<dyn Workload> {
@@ -22,8 +24,14 @@ pub(crate) fn workload(nodes: &[NodeId]) -> Box<dyn Workload> {
     let load = from_fn(move |_, _| {
         rows.next().map(|row| Invocation::new("insert").key(row / 2 - 1).value(row))
     });
-    let workload = Transactions::new(load, nodes, |_| vec![Invocation::new("read").key(0)]);
-    Box::new(workload.with_keys(ops, rows_or_argument))
+    Box::new(Transactions::new(load, nodes, final_reads).with_keys(ops, rows_or_argument))
+}
+
+/// Reads the first group, and those in which only a read can show whether an insert took effect.
+fn final_reads(main: Events<'_>) -> Vec<Invocation> {
+    let crashed = main.iter().filter(|event| event.kind() == EventType::Info);
+    let groups: BTreeSet<_> = crashed.filter_map(|it| it.key()?.as_int()).chain([0]).collect();
+    groups.into_iter().map(|group| Invocation::new("read").key(group)).collect()
 }
 
 fn ops(invocation: &Invocation) -> Vec<MicroOp> {

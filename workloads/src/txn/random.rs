@@ -38,7 +38,7 @@ pub(crate) const MINI_OPTIONS: &[OptionSpec] =
     &[KEY_DIST, KEY_DIST_BASE, KEY_COUNT, MAX_WRITES_PER_KEY];
 
 /// The number of keys that a transaction of the final phase reads.
-const FINAL_READS: usize = 8;
+pub(super) const FINAL_READS: usize = 8;
 
 /// The kind of the transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,9 @@ pub(crate) fn workload(
             Style::Mini => mini(length, &mut keys, &mut rng),
         }))
     });
-    Ok(Box::new(Transactions::new(load, nodes, final_reads)))
+    // A database may support only short transactions, such as those on one key.
+    let size = if style != Style::Mini && most < 4 { most as usize } else { FINAL_READS };
+    Ok(Box::new(Transactions::new(load, nodes, move |main| final_reads(main, size))))
 }
 
 /// Creates a transaction with reads and writes in equal proportion.
@@ -106,8 +108,8 @@ fn mini(length: u64, keys: &mut Keys, rng: &mut ChaCha8Rng) -> Vec<Value> {
     ops
 }
 
-/// Returns transactions that read every key of the main phase.
-pub(super) fn final_reads(main: Events<'_>) -> Vec<Invocation> {
+/// Returns transactions that read every key of the main phase, `size` at a time.
+pub(super) fn final_reads(main: Events<'_>, size: usize) -> Vec<Invocation> {
     let transactions = main.iter().filter(|event| event.f().as_str() == "txn");
     let steps = transactions.filter_map(|event| event.value().as_list()).flatten();
     let keys = steps.filter_map(|step| step.as_list()?.get(1));
@@ -116,5 +118,5 @@ pub(super) fn final_reads(main: Events<'_>) -> Vec<Invocation> {
         let reads = some.iter().map(|key| read_value((*key).clone()));
         Invocation::new("txn").value(reads.collect::<Vec<_>>())
     };
-    keys.chunks(FINAL_READS).map(read).collect()
+    keys.chunks(size).map(read).collect()
 }

@@ -9,7 +9,7 @@
 //! before it writes (`slow-txn`), while others commit. In this case, `PostgreSQL` 15 and 18
 //! forget what it has read.
 
-use super::random::final_reads;
+use super::random::{FINAL_READS, final_reads};
 use super::{SLOW, Transactions, read_value, value_of};
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
@@ -41,5 +41,5 @@ pub(crate) fn workload(options: &Options, _: Seed, nodes: &[NodeId]) -> Construc
         }
         Some(Invocation::new(if is_slow { SLOW } else { "txn" }).value(ops))
     });
-    Ok(Box::new(Transactions::new(load, nodes, final_reads)))
+    Ok(Box::new(Transactions::new(load, nodes, |main| final_reads(main, FINAL_READS))))
 }

@@ -145,6 +145,23 @@ fn an_atomic_store_shows_no_anomaly() {
 }
 
 #[test]
+fn g2_reads_each_group_with_a_crashed_insert() {
+    let history = run("g2", &[], 2, true);
+    let groups = |f: &str, outcome| -> BTreeSet<_> {
+        let ops = history.ops().filter(|op| op.f().as_str() == f && op.outcome == outcome);
+        ops.map(|op| op.key()).collect()
+    };
+    let (crashed, read) = (groups("insert", EventType::Info), groups("read", EventType::Ok));
+    assert!(crashed.len() > 1 && crashed.is_subset(&read));
+}
+
+#[test]
+fn final_reads_are_no_longer_than_short_transactions() {
+    let history = run("append", &["max-txn-length=1"], 1, false);
+    assert!(history.ops().all(|op| op.input().as_list().unwrap().len() == 1));
+}
+
+#[test]
 fn a_seed_determines_the_operations() {
     for entry in txn_workloads() {
         let asked = |seed| {

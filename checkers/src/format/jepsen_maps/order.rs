@@ -57,8 +57,8 @@ fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
     indexed().zip(indexed().skip(1)).filter(|(a, b)| drafts[*b].index < drafts[*a].index)
 }
 
-/// Fails if the indices go back and a process has one of them twice, or if there are none and the
-/// times begin again. That is how a second test looks, whose database may have been new.
+/// Fails if a line is repeated, if the indices go back and a process has one of them twice, or if
+/// the times begin again. That is how a second test looks, whose database may have been new.
 pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
     if let Some(draft) = begins_again(drafts) {
         let why = "the times of this process begin again. If a second test begins here, split the \
@@ -66,7 +66,12 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
                    test are out of order, put them in order";
         return Err((draft.at, syntax(why)));
     }
-    let (mut seen, goes_back) = (BTreeSet::new(), seams(drafts).next().is_some());
+    let rises_or_repeats = |a: &Draft, b: &Draft| {
+        let is_copy = (a.index, a.time, a.kind, &a.value) == (b.index, b.time, b.kind, &b.value);
+        a.index.is_some() && (a.index < b.index || is_copy)
+    };
+    let has_copies = !is_numbered(drafts) && drafts.is_sorted_by(rises_or_repeats);
+    let (mut seen, goes_back) = (BTreeSet::new(), has_copies || seams(drafts).next().is_some());
     // An invocation and its completion may share an index, and timeouts may have a placeholder.
     let mut events =
         recorded_by_clients(drafts).take_while(|_| goes_back).filter(|it| !is_timeout(it));
@@ -74,7 +79,7 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
         it.index.zip(it.process).is_some_and(|at| !seen.insert((at, it.kind == EventType::Invoke)))
     });
     let why = "this process had this index before. If a second test begins here, split the file; \
-               otherwise record times and no indices";
+               if the line is a copy, remove it; otherwise record times and no indices";
     again.map_or(Ok(()), |draft| Err((draft.at, syntax(why))))
 }
 

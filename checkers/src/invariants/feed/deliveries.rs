@@ -6,7 +6,7 @@
 
 use super::observations::{Append, Feed, Poll, Sighting};
 use crate::FxMap;
-use crate::final_phase::{final_replicas, is_final, node, replica};
+use crate::final_phase::{at, final_replicas, is_final, node, replica};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
@@ -131,8 +131,9 @@ pub(super) fn check_stalled(
     }
     let of_nodes = due.keys().filter_map(|it| last.get(it).copied());
     if let Some(poll) = of_nodes.chain(ends.rev().take(1)).find(|poll| poll.last < newest) {
-        let (reader, last) = (poll.op.process(), poll.last);
-        findings.undecided(|| format!("client {reader} stayed at position {last} of {newest}"));
+        let (reader, last, place) = (poll.op.process(), poll.last, at(node(&poll.op)));
+        let why = || format!("client {reader}{place} stayed at position {last} of {newest}");
+        findings.undecided(why);
     }
     let late = feed.polls.iter().filter(|poll| Some(poll.op.invoke.index) > finals);
     let answered: BTreeSet<_> = late.map(|poll| replica(&poll.op)).collect();

@@ -5,7 +5,7 @@
 
 use super::observations::{Append, Feed, Sighting, View};
 use crate::FxMap;
-use crate::final_phase::{final_replicas, key_text, replica};
+use crate::final_phase::{at, final_replicas, key_text, replica};
 use crate::findings::Findings;
 use crate::history::{KeyGroup, OpIndex, OpView};
 use crate::value::Value;
@@ -47,7 +47,8 @@ pub(super) fn check(
         match own.map(|view| view.position).max() {
             None => findings.undecided(|| "a final read of the view got no answer".to_owned()),
             Some(reached) if reached < newest => {
-                findings.undecided(|| format!("the view stayed at position {reached} of {newest}"));
+                let view = format!("the view{}", place.map_or_default(|(node, _)| at(node)));
+                findings.undecided(|| format!("{view} stayed at position {reached} of {newest}"));
             }
             Some(_) => {}
         }

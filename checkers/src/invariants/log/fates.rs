@@ -117,7 +117,7 @@ pub(super) fn stalled(steps: &Steps<'_>) -> Option<String> {
         let mut nodes = due.iter().filter(|(_, (logs, _))| logs.contains(&message.key));
         let (node, _) = nodes.find(|(_, (_, polled))| !polled.contains(&number))?;
         let message = describe(steps, number);
-        Some(format!("no poll at {node} returned {message} within the recovery time"))
+        Some(format!("no poll at {node} returned message {message} {}", final_phase::TOO_LATE))
     })
 }
 

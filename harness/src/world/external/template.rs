@@ -141,8 +141,7 @@ impl Scope<'_> {
 
 /// Returns the word at the beginning of a text that could name a placeholder or an option.
 fn word(text: &str) -> &str {
-    let is_inner = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    let word = text.split(|c| !is_inner(c)).next().unwrap_or_default();
+    let word = text.split(|c| !crate::secret::is_inner(c)).next().unwrap_or_default();
     if word.starts_with(|c: char| c.is_ascii_alphabetic()) { word } else { "" }
 }
 
