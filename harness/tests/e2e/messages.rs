@@ -87,6 +87,7 @@ fn a_custom_log_can_be_tested_with_a_stateless_client() {
         bench.quorate(&run).expect(0);
         bench.expect_served(false);
         let forgets = [&run[..], &["--target-opt", "forgotten=7", "--format", "json"]].concat();
+        let forgets = [&forgets[..], &["--recovery", "5s"]].concat();
         let verdict = bench.quorate(&forgets).expect(1).verdict();
         assert!(verdict["anomaly_types"].to_string().contains("lost-write"), "{verdict}");
     }

@@ -201,7 +201,7 @@ fn a_run_whose_server_dies_is_not_valid() {
     let Some(bench) = bench_with(&["initdb", "postgres", "psql"]) else { return };
     let mut server = Server::postgres(&bench);
     let url = server.url("me", PASSWORD, "shop");
-    let run = bench.spawn(&["run", &url, "-w", "append", "-t", "3"]);
+    let run = bench.spawn(&["run", &url, "-w", "append", "-t", "3", "--recovery", "5s"]);
     let history = || std::fs::metadata(bench.latest().join("history.jsonl"));
     wait_for("operations", || history().is_ok_and(|file| file.len() > 10_000));
     server.process.kill().unwrap();

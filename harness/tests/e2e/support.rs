@@ -43,7 +43,10 @@ impl Bench {
     /// needs get these permissions; 666 is usual.
     pub(crate) fn as_ordinary_user(&self, args: &str, permissions: &str) -> Ran {
         let folder = self.folder.path();
-        std::fs::copy(env!("CARGO_BIN_EXE_quorate"), folder.join("quorate")).unwrap();
+        // The process that cleans up after an earlier run may still execute the copy.
+        if !folder.join("quorate").exists() {
+            std::fs::copy(env!("CARGO_BIN_EXE_quorate"), folder.join("quorate")).unwrap();
+        }
         let mut command = Command::new("sh");
         let mut script = format!("exec ./quorate {args}");
         if nix::unistd::geteuid().is_root() {

@@ -1,13 +1,9 @@
 //! The queue of scheduled events, ordered by (time, sequence number).
 //!
-//! The sequence number breaks ties, so that the order of events never depends on the shape of the
-//! heap. The heap contains only keys and slot numbers. The events stay in a slab whose slots are
-//! reused, so a long run allocates nothing here after the queue has reached its maximum length.
-//! Push and pop cost O(log n) moves of 24 bytes.
+//! The sequence number breaks ties. Push and pop cost O(log n).
 
 use super::time::Nanos;
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::BTreeMap;
 
 /// The maximum number of scheduled events; beyond it, the protocol is out of control.
 pub const QUEUE_MAX: usize = 1 << 22;
@@ -15,46 +11,35 @@ pub const QUEUE_MAX: usize = 1 << 22;
 /// A queue of events.
 #[derive(Debug)]
 pub(crate) struct Queue<E> {
-    heap: BinaryHeap<Reverse<(Nanos, u64, u32)>>,
-    events: Vec<Option<E>>,
-    free: Vec<u32>,
+    events: BTreeMap<(Nanos, u64), E>,
     sequence: u64,
 }
 
 impl<E> Queue<E> {
     pub(crate) fn new() -> Self {
-        Queue { heap: BinaryHeap::new(), events: Vec::new(), free: Vec::new(), sequence: 0 }
+        Queue { events: BTreeMap::new(), sequence: 0 }
     }
 
     /// Schedules an event after all others with the same time.
     pub(crate) fn push(&mut self, time: Nanos, event: E) {
-        let slot = if let Some(slot) = self.free.pop() {
-            self.events[slot as usize] = Some(event);
-            slot
-        } else {
-            self.events.push(Some(event));
-            self.events.len() as u32 - 1
-        };
-        self.heap.push(Reverse((time, self.sequence, slot)));
+        self.events.insert((time, self.sequence), event);
         self.sequence += 1;
     }
 
     /// Removes and returns the first event, unless it comes after `until`.
     pub(crate) fn pop(&mut self, until: Nanos) -> Option<(Nanos, E)> {
-        let next = self.heap.peek_mut().filter(|next| next.0.0 <= until)?;
-        let Reverse((time, _, slot)) = std::collections::binary_heap::PeekMut::pop(next);
-        self.free.push(slot);
-        self.events[slot as usize].take().map(|event| (time, event))
+        let first = self.events.first_entry().filter(|first| first.key().0 <= until)?;
+        Some((first.key().0, first.remove()))
     }
 
     /// Returns the time of the first event.
     #[cfg(any(test, feature = "host"))]
     pub(crate) fn next_time(&self) -> Option<Nanos> {
-        self.heap.peek().map(|next| next.0.0)
+        self.events.keys().next().map(|(time, _)| *time)
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.heap.len()
+        self.events.len()
     }
 }
 
@@ -74,17 +59,5 @@ mod tests {
             order.push(event);
         }
         assert_eq!((order.as_str(), queue.len()), ("abcd", 1));
-    }
-
-    #[test]
-    fn slots_are_reused() {
-        let mut queue = Queue::new();
-        for round in 0..1_000 {
-            queue.push(Nanos(round), round);
-            queue.push(Nanos(round), round);
-            assert_eq!(queue.pop(Nanos::NEVER), Some((Nanos(round), round)));
-            assert_eq!(queue.pop(Nanos::NEVER), Some((Nanos(round), round)));
-        }
-        assert_eq!(queue.events.len(), 2);
     }
 }
