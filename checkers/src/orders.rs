@@ -50,7 +50,7 @@ const NAMES: [&str; 8] = ["place", "cancel", "read", "balance", "stock", "drain"
 const LACKS_AMOUNTS: &str = "the amounts do not add up, but an audit lacks some; record `initial`, \
                              and `change`, `after` and a listed account for each effect";
 
-const NONE_CONFIRMED: &str = "no order was confirmed; check that each account opens with enough";
+const NONE_CONFIRMED: &str = "no order was confirmed; if all were refused, check the accounts";
 
 /// Guarantees to check beyond those that every saga has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

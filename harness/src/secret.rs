@@ -303,7 +303,8 @@ fn unbrace(value: &str, ends: impl Fn(char) -> bool) -> Option<(&str, usize)> {
     let value = value.strip_prefix('{')?;
     let length = value.lines().next()?.replace("}}", "  ").find('}')?;
     let is_whole = value[length + 1..].chars().next().is_none_or(|c| ends(c) || ")],".contains(c));
-    let is_template = value[..length].contains('{') && value[..length].contains("}}");
+    let is_template = ["all:", "peers:", "{"].iter().any(|it| value.starts_with(it))
+        && value[..length].contains("}}");
     let is_password = !is_template && !value[..length].chars().all(is_inner);
     (is_whole && is_password).then_some((value, length))
 }
@@ -407,7 +408,7 @@ mod tests {
             ("'host=h password=a,b user=c'", "'host=h password=* user=c'"),
             ("-o use_token=true,ro,password={pw},ro", "-o use_token=true,ro,password={pw},ro"),
             ("f(PWD={a; b}) PWD={c}}d};x redis://:{e!f}@h", "f(PWD={*}) PWD={*};x redis://:*@h"),
-            ("password={a.b}c", "password=*"),
+            ("password={a.b}c PWD={a{b}}c;d}", "password=* PWD={*}"),
             ("PWD={a{b;c} [Password = {d;e}]", "PWD={*} [Password = {*}]"),
             ("--token={all:{node}} --password a {ip}", "--token=* --password * {ip}"),
             (r#"{"secret": { "password": "a"}}"#, r#"{"secret": * "password": "*"}}"#),

@@ -118,8 +118,9 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
             are_same(argument, returned)
                 && returned.as_list().unwrap_or_default().iter().all(|op| has_form(form, op))
         };
-        let read = form.describe();
-        (is(&all_fit), format!("{argument} in the same order, with {read} for each `r`"))
+        let (read, has_rows) = (form.describe(), workload == "closed-predicate");
+        let rows = if has_rows { " and a map of rows for each `rp`" } else { "" };
+        (is(&all_fit), format!("{argument} in the same order, with {read} for each `r`{rows}"))
     } else if argument.is_null() && sent.f.as_str() != "redrive"
         || ["watch", "echo", "place"].contains(&sent.f.as_str())
     {

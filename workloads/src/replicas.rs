@@ -25,7 +25,8 @@ pub(crate) fn converge(main: Events<'_>, nodes: &[NodeId]) -> FinalPhase {
         let read = Invocation { key: key.cloned(), ..Invocation::new("read") };
         let (answers, seen) = (vec![None; nodes.len()], vec![BTreeSet::new(); nodes.len()]);
         let nodes = nodes.to_vec();
-        Box::new(Converge { read, nodes, turn: 0, answers, seen, acknowledged, began: None })
+        let (turn, began, unsettled) = (0, None, 0);
+        Box::new(Converge { read, nodes, turn, answers, seen, acknowledged, began, unsettled })
             as Box<dyn Task>
     };
     FinalPhase::new(vec![objects.into_iter().map(task).collect()])
@@ -103,6 +104,9 @@ struct Converge {
     acknowledged: Acknowledged,
     /// When the first answer came.
     began: Option<Nanos>,
+    /// The nanoseconds from then until a node last went back from a complete answer. The answers
+    /// must then stay right for as long, or the reads would just go on until they are lucky.
+    unsettled: u64,
 }
 
 impl Task for Converge {
@@ -120,16 +124,21 @@ impl Task for Converge {
         let is_new = answer.clone().is_some_and(|answer| self.seen[self.turn].insert(answer));
         let before = &self.answers[(self.turn + self.nodes.len() - 1) % self.nodes.len()];
         let is_sound = answer == *before && self.acknowledged.is_in(value);
+        let passed = event.time.0 - self.began.get_or_insert(event.time).0;
+        let is_in = |it: &Option<Value>| it.as_ref().map(|it| self.acknowledged.is_in(it));
+        if is_in(&answer) == Some(false) && is_in(&self.answers[self.turn]) == Some(true) {
+            self.unsettled = passed;
+        }
         self.answers[self.turn] = answer;
         self.turn = (self.turn + 1) % self.nodes.len();
-        let began = *self.began.get_or_insert(event.time);
         let agreed = self.answers.iter().all(|answer| *answer == self.answers[0]);
-        let complete = self.answers[0].as_ref().is_some_and(|all| self.acknowledged.is_in(all));
+        let is_right = agreed && is_in(&self.answers[0]) == Some(true);
         match event.kind {
-            EventType::Ok if agreed && complete && event.time.0 - began.0 >= nanos(LEAST) => {
+            EventType::Ok if is_right && passed >= 2 * self.unsettled + nanos(LEAST) => {
                 Progress::Complete
             }
             EventType::Ok if is_new => Progress::New,
+            EventType::Ok if is_right && self.unsettled > 0 => Progress::Partial,
             // Only an older answer is amiss, and its node may have caught up since.
             EventType::Ok if is_sound && !agreed => Progress::Partial,
             EventType::Ok => Progress::Same,

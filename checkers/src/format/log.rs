@@ -191,9 +191,7 @@ fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResul
         value => value?,
     };
     let rest = line[scanner.at()..].trim();
-    // Jepsen puts a tab before an error.
-    let is_error = line[scanner.at()..].starts_with('\t') && line.contains(":invoke");
-    let is_more = !rest.is_empty() && !rest.starts_with(';') && !is_error;
+    let is_more = !rest.is_empty() && !rest.starts_with(';');
     if kind == EventType::Invoke && process != Process::Nemesis && is_more {
         let (field, found) = ("value".to_owned(), "more than one".to_owned());
         let expected = "one value in an invocation, such as [key value]";

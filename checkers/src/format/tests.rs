@@ -343,7 +343,7 @@ fn logs_of_all_versions_of_jepsen_are_read() {
         "INFO  jepsen.util - 0\t:invoke\t:write\t1\n",
         "INFO [2026-01-01 10:00:00,000] jepsen worker 0 - jepsen.util 0\t:invoke\t:write\t1\n",
         "2026-01-01 10:00:00,000{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:invoke\t:write\t1\n",
-        "INFO jepsen.print: 0\t:invoke\t:write\t1\tin jepsen.util$retry\n",
+        "INFO jepsen.print: 0\t:invoke\t:write\t1\t; in jepsen.util$retry\n",
         "0\t:invoke\t:write\t1\n",
     ] {
         let log = format!("2026-01-01 10:00:00,000{{GMT}}\tINFO\t[main] jepsen.core: Run\n{line}");

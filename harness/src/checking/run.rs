@@ -40,9 +40,8 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     if writers.peek().is_some() && writers.all(|op| op.outcome != EventType::Ok) {
         return Some(NO_WRITES.to_owned());
     }
-    let deletes = || case.history.ops().filter(|op| has_step(op.input(), &["delete"]));
-    if deletes().all(|op| op.outcome != EventType::Ok) && deletes().count() >= SUCCESSES_MIN {
-        return Some("no transaction that deletes succeeded".to_owned());
+    if let Some(kind) = never_succeeded(case.history) {
+        return Some(format!("no {kind} succeeded"));
     }
     // Weak models allow a database to store nothing, and a bank keeps its total that way.
     let may_forget = case.claims.transactions.is_some()
@@ -84,6 +83,24 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     })
 }
 
+/// Names a kind of operation that often failed and never succeeded, but shares its name with others.
+fn never_succeeded(history: &History) -> Option<&'static str> {
+    let never = |is_kind: &dyn Fn(&OpView<'_>) -> bool, counts: fn(&Value) -> bool| {
+        let ops = || history.ops().filter(is_kind);
+        !ops().filter_map(|op| op.output()).any(counts)
+            && ops().filter(|op| op.outcome != EventType::Ok).count() >= SUCCESSES_MIN
+    };
+    let decrements =
+        |op: &OpView<'_>| op.verb() == "add" && matches!(op.input().as_int(), Some(..0));
+    if never(&|op| has_step(op.input(), &["r"]), |_| true) {
+        Some("transaction that reads")
+    } else if never(&|op| has_step(op.input(), &["delete"]), |it| has_changed("txn", it)) {
+        Some("transaction that deletes a row")
+    } else {
+        never(&decrements, |_| true).then_some("decrement")
+    }
+}
+
 /// Returns what is wrong if no change succeeded in the load that followed the last healing. There
 /// is such load only if the changes before it had failed, too, and it lasts for the recovery time.
 pub(crate) fn stalled_changes(history: &History) -> Option<String> {
@@ -101,7 +118,8 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
         return Some(why.to_owned());
     }
     let since = changed.map(|time| format!(" after {:.1} s", time.0 as f64 / 1e9));
-    let error = last.complete.and_then(EventView::error_line);
+    let refusal = (last.output() == Some(&"refused".into())).then_some("refused; is all sold out?");
+    let error = last.complete.and_then(EventView::error_line).or(refusal);
     Some(format!(
         "no change succeeded{}, not even in {:.0} s without faults{}",
         since.unwrap_or_default(),
@@ -215,7 +233,8 @@ mod tests {
     }
 
     #[test]
-    fn a_delete_without_a_row_does_not_end_a_stall() {
+    fn a_refused_order_or_a_delete_without_a_row_does_not_end_a_stall() {
+        assert!(has_changed("place", &"placed".into()) && !has_changed("place", &"refused".into()));
         for found in [Value::Null, Value::Int(5)] {
             let step = |f: &str, value: &Value| Value::list([f.into(), 1.into(), value.clone()]);
             let steps = Value::list([step("r", &found), step("delete", &Value::Null)]);
@@ -224,20 +243,17 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_order_does_not_end_a_stall() {
-        assert!(has_changed("place", &"placed".into()) && !has_changed("place", &"refused".into()));
-    }
-
-    #[test]
-    fn a_delete_must_succeed() {
-        for last in ["ok", "fail"] {
-            let delete = |outcome| op("txn", r#"[["delete",1,null]]"#, Some(outcome));
-            let mut events = vec![delete("fail"); 20];
-            events.extend([delete(last), phase(final_phase::FINAL_PHASE)]);
-            let history = &history(&events);
-            let claims = &Claims { needs_faults: Some(false), ..Claims::default() };
-            let why = incomplete(&Case { history, claims, threads: 1, stop: &|| false });
-            assert_eq!(why.is_none(), last == "ok", "{why:?}");
+    fn a_read_a_delete_of_a_row_and_a_decrement_must_succeed() {
+        let idle = r#"[["r",1,null],["delete",1,null]]"#;
+        for (f, failed, succeeded, is_enough) in [
+            ("txn", idle, idle, false),
+            ("txn", idle, r#"[["r",1,5],["delete",1,null]]"#, true),
+            ("txn", r#"[["r",1,null]]"#, r#"[["w",1,5]]"#, false),
+            ("add", "-1", "1", false),
+        ] {
+            let mut events = vec![op(f, failed, Some("fail")); 20];
+            events.push(op(f, succeeded, Some("ok")));
+            assert_eq!(never_succeeded(&history(&events)).is_none(), is_enough, "{succeeded}");
         }
     }
 

@@ -2,16 +2,18 @@
 
 use quorate_checkers::history::History;
 use quorate_checkers::verdict::Anomaly;
+use quorate_checkers::{final_phase::NODE_DIED, recovery};
 use std::collections::BTreeMap;
 
 /// Sorts anomalies by type. Simple anomalies come first, and so do the types with the simplest
-/// anomalies: few operations, close to each other in time.
+/// anomalies: few operations, close to each other in time. A crash is no violation, so it is last.
 pub(super) fn sort_for_display(history: &History, anomalies: &mut [Anomaly]) {
     let weight = |anomaly: &Anomaly| {
         let events = anomaly.ops.iter().filter_map(|op| history.events().get(op.0 as usize));
         let times = events.map(|event| event.time().0);
         let (first, last) = times.fold((u64::MAX, 0), |(low, high), t| (low.min(t), high.max(t)));
-        (anomaly.ops.is_empty(), anomaly.ops.len(), last.saturating_sub(first))
+        let is_crash = anomaly.kind == NODE_DIED && anomaly.checker == recovery::CHECKER;
+        (is_crash, anomaly.ops.is_empty(), anomaly.ops.len(), last.saturating_sub(first))
     };
     let mut kinds = BTreeMap::new();
     for anomaly in &*anomalies {

@@ -190,6 +190,23 @@ fn replicas_are_read_until_they_have_converged() {
     }
 }
 
+#[test]
+fn the_reads_of_a_replica_that_keeps_forgetting_do_not_end_on_a_lucky_one() {
+    let mut reads = 0;
+    let mut set = Answers(|invocation: &Invocation| {
+        reads += u32::from(invocation.node == Some(NodeId(2)));
+        let forgets = invocation.node == Some(NodeId(2)) && reads % 3 == 0;
+        let elements = Value::list(if forgets { vec![] } else { vec![7.into()] });
+        Some(if invocation.f.as_str() == "add" { 7.into() } else { elements })
+    });
+    let (mut add, setup) = (Some(Invocation::new("add").key("s").value(7)), Setup::clients(2));
+    let main = simulate(&mut from_fn(move |_, _| add.take()), &setup, &mut set);
+    let mut finale =
+        construct("set", &[], &[NodeId(1), NodeId(2)]).finale(recorded(&main).events());
+    let events = simulate(&mut finale, &setup, &mut set);
+    assert!(events.iter().rev().take(3).any(|event| event.value == Value::list(vec![])));
+}
+
 /// A database that succeeds with the results of a function, and fails if there is none.
 struct Answers<F>(F);
 

@@ -66,12 +66,10 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
                    test are out of order, put them in order";
         return Err((draft.at, syntax(why)));
     }
-    let rises_or_repeats = |a: &Draft, b: &Draft| {
-        let is_copy = (a.index, a.time, a.kind, &a.value) == (b.index, b.time, b.kind, &b.value);
-        a.index.is_some() && (a.index < b.index || is_copy)
-    };
-    let has_copies = !is_numbered(drafts) && drafts.is_sorted_by(rises_or_repeats);
-    let (mut seen, goes_back) = (BTreeSet::new(), has_copies || seams(drafts).next().is_some());
+    if let Some(draft) = first_copy(drafts) {
+        return Err((draft.at, syntax("this line repeats an earlier one; remove the copies")));
+    }
+    let (mut seen, goes_back) = (BTreeSet::new(), seams(drafts).next().is_some());
     // An invocation and its completion may share an index, and timeouts may have a placeholder.
     let mut events =
         recorded_by_clients(drafts).take_while(|_| goes_back).filter(|it| !is_timeout(it));
@@ -79,8 +77,26 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
         it.index.zip(it.process).is_some_and(|at| !seen.insert((at, it.kind == EventType::Invoke)))
     });
     let why = "this process had this index before. If a second test begins here, split the file; \
-               if the line is a copy, remove it; otherwise record times and no indices";
+               otherwise record times and no indices";
     again.map_or(Ok(()), |draft| Err((draft.at, syntax(why))))
+}
+
+/// Returns a line that repeats an earlier one of its process, and cannot be a second operation.
+fn first_copy(drafts: &[Draft]) -> Option<&Draft> {
+    let lines = || recorded_by_clients(drafts).filter(|it| !is_timeout(it));
+    let goes_back = !lines().filter_map(|it| it.time).is_sorted();
+    let (mut last, mut seen) = (BTreeMap::new(), BTreeSet::new());
+    lines().find(|it| {
+        let line = (it.time, it.index, it.process, it.kind, &it.f, &it.key, &it.value);
+        let [second, first] = last.entry(it.process).or_insert([None; 2]);
+        let (second, before) = (std::mem::replace(second, *first), first.replace(line));
+        let is_paired = second.is_some_and(|it| it.3 == EventType::Invoke);
+        // Times may be coarse, indices may be placeholders, and invocations may be missing.
+        let signs = [it.time.is_some(), it.index.is_some(), is_paired];
+        let is_known = goes_back && it.time.is_some() && !seen.insert(line);
+        before == Some(line) && signs.iter().filter(|it| **it).count() > 1
+            || is_known && before.is_some_and(|before| before.0 > it.time)
+    })
 }
 
 /// Returns an operation without an index that began in the first half of the time that its process
