@@ -117,6 +117,11 @@ pub fn check(history: &History) -> CheckerReport {
     CheckerReport { details, anomalies, ..CheckerReport::new(valid, why) }
 }
 
+/// Returns whether an anomaly is the crash of a node that does not make the verdict invalid.
+pub fn is_crash(anomaly: &Anomaly) -> bool {
+    anomaly.kind == NODE_DIED && anomaly.checker == CHECKER
+}
+
 /// Returns whether answers name their nodes. A client may learn the node only from its errors.
 fn has_nodes(history: &History) -> bool {
     history.ops().any(|op| {

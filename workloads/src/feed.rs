@@ -73,9 +73,19 @@ impl Workload for Feed {
         let read = |node: &NodeId| {
             Box::new(ReadAll { node: *node, after: 0, missing: missing.clone() }) as Box<dyn Task>
         };
+        // A read from the beginning cannot stand in for a reader that is stuck at its position.
+        let resume = |node: &NodeId| {
+            let name = node.to_string();
+            let mut own = main.iter().filter(|it| it.node() == Some(&name));
+            let last = own.rfind(|it| it.f().as_str() == "poll" && it.kind() == EventType::Invoke);
+            let after = last?.value().as_int()?;
+            let task = ReadAll { node: *node, after, missing: [(0, Some(newest))].into() };
+            (0 < after && after < newest).then(|| Box::new(task) as Box<dyn Task>)
+        };
+        let reads = self.nodes.iter().map(read).chain(self.nodes.iter().filter_map(resume));
         // The views come first, so that the polls return all events that they include.
         let views = self.nodes.iter().filter(|_| self.has_views).map(view).collect();
-        FinalPhase::new(vec![views, self.nodes.iter().map(read).collect()])
+        FinalPhase::new(vec![views, reads.collect()])
     }
 
     fn can_be_replayed(&self) -> bool {
@@ -249,7 +259,7 @@ fn await_view(node: NodeId, newest: i64) -> Box<dyn Task> {
     })
 }
 
-/// Reads the feed on one node from its beginning to its end.
+/// Reads the feed on one node from a position to its end.
 struct ReadAll {
     node: NodeId,
     after: i64,

@@ -25,9 +25,18 @@ pub(crate) fn converge(main: Events<'_>, nodes: &[NodeId]) -> FinalPhase {
         let read = Invocation { key: key.cloned(), ..Invocation::new("read") };
         let (answers, seen) = (vec![None; nodes.len()], vec![BTreeSet::new(); nodes.len()]);
         let nodes = nodes.to_vec();
-        let (turn, began, unsettled) = (0, None, 0);
-        Box::new(Converge { read, nodes, turn, answers, seen, acknowledged, began, unsettled })
-            as Box<dyn Task>
+        let (turn, kept, began, unsettled) = (0, answers.clone(), None, 0);
+        Box::new(Converge {
+            read,
+            nodes,
+            turn,
+            answers,
+            kept,
+            seen,
+            acknowledged,
+            began,
+            unsettled,
+        }) as Box<dyn Task>
     };
     FinalPhase::new(vec![objects.into_iter().map(task).collect()])
 }
@@ -96,8 +105,10 @@ struct Converge {
     nodes: Vec<NodeId>,
     /// The node that is read next.
     turn: usize,
-    /// The last answer of each node.
+    /// The result of the last read at each node, if it succeeded.
     answers: Vec<Option<Value>>,
+    /// The last answer of each node, also if reads have failed since.
+    kept: Vec<Option<Value>>,
     /// All answers of each node. A node without a replica passes the read on, now to one replica
     /// and now to another: if these disagree for ever, its answers alternate, which is no news.
     seen: Vec<BTreeSet<Value>>,
@@ -126,9 +137,10 @@ impl Task for Converge {
         let is_sound = answer == *before && self.acknowledged.is_in(value);
         let passed = event.time.0 - self.began.get_or_insert(event.time).0;
         let is_in = |it: &Option<Value>| it.as_ref().map(|it| self.acknowledged.is_in(it));
-        if is_in(&answer) == Some(false) && is_in(&self.answers[self.turn]) == Some(true) {
+        if is_in(&answer) == Some(false) && is_in(&self.kept[self.turn]) == Some(true) {
             self.unsettled = passed;
         }
+        self.kept[self.turn] = answer.clone().or(self.kept[self.turn].take());
         self.answers[self.turn] = answer;
         self.turn = (self.turn + 1) % self.nodes.len();
         let agreed = self.answers.iter().all(|answer| *answer == self.answers[0]);

@@ -270,7 +270,8 @@ fn log_line(out: &mut String, history: &History, event: EventView<'_>) -> std::f
     let input = history.op_at(event.index).map(|op| op.input());
     let refused = Value::list([Value::str(REFUSED)]);
     let cas_failed = event.kind() == EventType::Fail && event.f().as_str() == "cas";
-    match event.error() {
+    // After an invocation, an error would look like a second value.
+    match event.error().filter(|_| event.kind() != EventType::Invoke) {
         Some(Value::Str(error))
             if may_time_out && error == TIMED_OUT && input == Some(event.value()) =>
         {

@@ -134,15 +134,11 @@ pub fn finding(verdict: &Verdict) -> Option<String> {
 pub fn main_anomaly(verdict: &Verdict) -> Option<&Anomaly> {
     // Nodes that do not answer are often only a consequence, above all of a crash.
     let rank = |it: &&Anomaly| (it.checker == recovery::CHECKER, it.kind != NODE_DIED);
-    named(verdict).min_by_key(rank).filter(|_| verdict.valid == Valid::False)
-}
-
-/// Returns the anomalies that a headline may name. Beside only doubtful ones, the crash of a node
-/// would seem to be the violation.
-fn named(verdict: &Verdict) -> impl Iterator<Item = &Anomaly> {
+    // Beside only doubtful anomalies, a crash would seem to be the violation.
     let others = verdict.anomalies.iter().filter(|it| it.kind != NODE_DIED);
     let are_doubted = others.map(|it| it.evidence.doubted).min() == Some(true);
-    verdict.anomalies.iter().filter(move |it| it.kind != NODE_DIED || !are_doubted)
+    let named = verdict.anomalies.iter().filter(|it| it.kind != NODE_DIED || !are_doubted);
+    named.min_by_key(rank).filter(|_| verdict.valid == Valid::False)
 }
 
 /// Answers the user's question about certain models, whatever the run's target guarantees:
@@ -324,7 +320,8 @@ struct Count {
 fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
     let mut counts: Vec<(&str, Count)> = Vec::new();
     let all = || verdict.anomalies.iter();
-    for Anomaly { kind, checker, .. } in named(verdict).filter(|it| !it.evidence.doubted) {
+    let counts_as_violation = |it: &&Anomaly| !it.evidence.doubted && !recovery::is_crash(it);
+    for Anomaly { kind, checker, .. } in all().filter(counts_as_violation) {
         if counts.iter().any(|(known, _)| known == kind) {
             continue;
         }

@@ -18,6 +18,20 @@ pub(super) const SUCCESSES_MIN: usize = 20;
 /// Why a run of transactions is undecided if the database refused all changes.
 pub(crate) const NO_WRITES: &str = "no transaction that writes succeeded";
 
+/// A kind of operation, with a test of its argument.
+type Kind = (&'static str, fn(&Value) -> bool);
+
+/// The kinds of operation that `stats` cannot distinguish by their names.
+const KINDS: [Kind; 5] = [
+    ("transaction that reads", |it| has_step(it, &["r"])),
+    ("transaction that deletes a row", |it| has_step(it, &["delete"])),
+    ("read by a predicate", |it| steps(it).any(|(f, key)| f == "rp" && *key != true.into())),
+    ("transaction that writes and has several keys", |it| {
+        has_writes(it) && steps(it).zip(steps(it).skip(1)).any(|(a, b)| a.1 != b.1)
+    }),
+    ("decrement", |it| matches!(it.as_int(), Some(..0))),
+];
+
 /// Reports "unknown" for runs that were interrupted or whose faults had no effect.
 pub(super) static RUN: Checker = Checker {
     name: "run",
@@ -83,22 +97,21 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     })
 }
 
-/// Names a kind of operation that often failed and never succeeded, but shares its name with others.
+/// Names a kind of operation that often failed and never succeeded, but has the name of others.
 fn never_succeeded(history: &History) -> Option<&'static str> {
-    let never = |is_kind: &dyn Fn(&OpView<'_>) -> bool, counts: fn(&Value) -> bool| {
-        let ops = || history.ops().filter(is_kind);
-        !ops().filter_map(|op| op.output()).any(counts)
+    let is_idle = |result: &Value| has_step(result, &["delete"]) && !has_changed("txn", result);
+    let found = KINDS.iter().find(|(_, is_kind)| {
+        let ops = || history.ops().filter(|op| is_kind(op.input()));
+        ops().filter_map(|op| op.output()).all(is_idle)
             && ops().filter(|op| op.outcome != EventType::Ok).count() >= SUCCESSES_MIN
-    };
-    let decrements =
-        |op: &OpView<'_>| op.verb() == "add" && matches!(op.input().as_int(), Some(..0));
-    if never(&|op| has_step(op.input(), &["r"]), |_| true) {
-        Some("transaction that reads")
-    } else if never(&|op| has_step(op.input(), &["delete"]), |it| has_changed("txn", it)) {
-        Some("transaction that deletes a row")
-    } else {
-        never(&decrements, |_| true).then_some("decrement")
-    }
+    });
+    found.map(|(name, _)| *name)
+}
+
+/// Returns the names and keys of the steps of a transaction.
+fn steps(value: &Value) -> impl Iterator<Item = (&str, &Value)> {
+    let steps = value.as_list().unwrap_or_default().iter().filter_map(Value::as_list);
+    steps.filter_map(|step| step.first()?.as_str().zip(step.get(1)))
 }
 
 /// Returns what is wrong if no change succeeded in the load that followed the last healing. There
@@ -243,12 +256,14 @@ mod tests {
     }
 
     #[test]
-    fn a_read_a_delete_of_a_row_and_a_decrement_must_succeed() {
+    fn each_kind_of_operation_must_succeed() {
         let idle = r#"[["r",1,null],["delete",1,null]]"#;
         for (f, failed, succeeded, is_enough) in [
             ("txn", idle, idle, false),
             ("txn", idle, r#"[["r",1,5],["delete",1,null]]"#, true),
             ("txn", r#"[["r",1,null]]"#, r#"[["w",1,5]]"#, false),
+            ("txn", r#"[["rp",["=",1],null]]"#, r#"[["rp",true,{}]]"#, false),
+            ("txn", r#"[["w",1,5],["w",2,5]]"#, r#"[["w",1,5],["w",1,6]]"#, false),
             ("add", "-1", "1", false),
         ] {
             let mut events = vec![op(f, failed, Some("fail")); 20];

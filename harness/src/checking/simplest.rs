@@ -1,19 +1,20 @@
 //! Sorts anomalies for display.
 
 use quorate_checkers::history::History;
+use quorate_checkers::recovery;
 use quorate_checkers::verdict::Anomaly;
-use quorate_checkers::{final_phase::NODE_DIED, recovery};
 use std::collections::BTreeMap;
 
 /// Sorts anomalies by type. Simple anomalies come first, and so do the types with the simplest
-/// anomalies: few operations, close to each other in time. A crash is no violation, so it is last.
+/// anomalies: few operations, close to each other in time. Outages are often only a consequence,
+/// and crashes are no violations, so these come last.
 pub(super) fn sort_for_display(history: &History, anomalies: &mut [Anomaly]) {
     let weight = |anomaly: &Anomaly| {
         let events = anomaly.ops.iter().filter_map(|op| history.events().get(op.0 as usize));
         let times = events.map(|event| event.time().0);
         let (first, last) = times.fold((u64::MAX, 0), |(low, high), t| (low.min(t), high.max(t)));
-        let is_crash = anomaly.kind == NODE_DIED && anomaly.checker == recovery::CHECKER;
-        (is_crash, anomaly.ops.is_empty(), anomaly.ops.len(), last.saturating_sub(first))
+        let rank = (anomaly.checker == recovery::CHECKER, recovery::is_crash(anomaly));
+        (rank, anomaly.ops.is_empty(), anomaly.ops.len(), last.saturating_sub(first))
     };
     let mut kinds = BTreeMap::new();
     for anomaly in &*anomalies {

@@ -5,6 +5,7 @@ use crate::checking::headline;
 use crate::plan::nemesis::windows::{self, Window};
 use maud::{Html, html};
 use quorate_checkers::stats::{self, Counts};
+use quorate_checkers::verdict::Valid;
 
 /// Renders the top of the page.
 pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Html {
@@ -13,7 +14,9 @@ pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Html {
     let word = class[..1].to_uppercase() + &class[1..];
     // The reason for the verdict, unless the anomalies of its checker explain it below.
     let source = verdict.checkers.values().find(|report| report.why == verdict.why);
-    let why = verdict.why.as_ref().filter(|_| source.is_none_or(|by| by.anomalies.is_empty()));
+    let is_explained =
+        source.is_some_and(|by| by.valid == Valid::False && !by.anomalies.is_empty());
+    let why = verdict.why.as_ref().filter(|_| !is_explained);
     html! {
         header class={ "top " (class) } {
             p.eyebrow {

@@ -37,7 +37,7 @@ pub(crate) const OPTIONS: &[OptionSpec] =
 pub(crate) const MINI_OPTIONS: &[OptionSpec] =
     &[KEY_DIST, KEY_DIST_BASE, KEY_COUNT, MAX_WRITES_PER_KEY];
 
-/// The number of keys that a transaction of the final phase reads.
+/// The most keys that a transaction of the final phase reads.
 pub(super) const FINAL_READS: usize = 8;
 
 /// The kind of the transactions.
@@ -73,7 +73,7 @@ pub(crate) fn workload(
         }))
     });
     // A database may support only short transactions, such as those on one key.
-    let size = if style != Style::Mini && most < 4 { most as usize } else { FINAL_READS };
+    let size = FINAL_READS.min(most as usize);
     Ok(Box::new(Transactions::new(load, nodes, move |main| final_reads(main, size))))
 }
 

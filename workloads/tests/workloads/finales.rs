@@ -207,6 +207,35 @@ fn the_reads_of_a_replica_that_keeps_forgetting_do_not_end_on_a_lucky_one() {
     assert!(events.iter().rev().take(3).any(|event| event.value == Value::list(vec![])));
 }
 
+#[test]
+fn a_failed_read_does_not_hide_that_a_replica_has_forgotten() {
+    let mut cycle = [Some(vec![7.into()]), None, Some(vec![])].into_iter().cycle();
+    let mut set = Answers(|invocation: &Invocation| match invocation.f.as_str() {
+        "add" => Some(7.into()),
+        _ => cycle.next().unwrap().map(Value::list),
+    });
+    let (mut add, setup) = (Some(Invocation::new("add").key("s").value(7)), Setup::clients(2));
+    let main = simulate(&mut from_fn(move |_, _| add.take()), &setup, &mut set);
+    let mut finale = construct("set", &[], &[NodeId(1)]).finale(recorded(&main).events());
+    let events = simulate(&mut finale, &setup, &mut set);
+    assert_ne!(events.last().unwrap().value, Value::list(vec![7.into()]));
+}
+
+#[test]
+fn the_readers_of_a_feed_go_on_from_their_positions() {
+    let mut feed = Answers(|invocation: &Invocation| match invocation.value.as_int() {
+        Some(0) => Some(Value::list([Value::list([2.into(), 7.into()])])),
+        Some(_) => Some(Value::list(vec![])),
+        None => Some(Value::object([("event", Value::Int(7)), ("position", Value::Int(2))])),
+    });
+    let load = [Invocation::new("append"), Invocation::new("poll").value(1).at(NodeId(1))];
+    let (mut load, setup) = (load.into_iter(), Setup::clients(2));
+    let main = simulate(&mut from_fn(move |_, _| load.next()), &setup, &mut feed);
+    let mut finale = construct("feed", &[], &[NodeId(1)]).finale(recorded(&main).events());
+    let events = simulate(&mut finale, &setup, &mut feed);
+    assert_eq!(events[events.len() - 2].value, 1.into());
+}
+
 /// A database that succeeds with the results of a function, and fails if there is none.
 struct Answers<F>(F);
 

@@ -6,6 +6,7 @@
 use super::{Draft, NO_TIME, Notes, detach_unfinished};
 use crate::final_phase::FINAL_PHASE;
 use crate::format::{ParseResult, syntax};
+use crate::history::EventType::Invoke;
 use crate::history::{
     EXCERPT, EventType, INHERITED, Nanos, ORIGINAL_TIME, Process, REAL_TIME, TIES, set_field,
 };
@@ -74,7 +75,7 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
     let mut events =
         recorded_by_clients(drafts).take_while(|_| goes_back).filter(|it| !is_timeout(it));
     let again = events.find(|it| {
-        it.index.zip(it.process).is_some_and(|at| !seen.insert((at, it.kind == EventType::Invoke)))
+        it.index.zip(it.process).is_some_and(|at| !seen.insert((at, it.kind == Invoke)))
     });
     let why = "this process had this index before. If a second test begins here, split the file; \
                otherwise record times and no indices";
@@ -85,25 +86,28 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
 fn first_copy(drafts: &[Draft]) -> Option<&Draft> {
     let lines = || recorded_by_clients(drafts).filter(|it| !is_timeout(it));
     let goes_back = !lines().filter_map(|it| it.time).is_sorted();
+    let is_same = |a: &Draft, b: &Draft| (a.index, a.kind, &a.value) == (b.index, b.kind, &b.value);
+    let is_counted =
+        lines().is_sorted_by(|a, b| a.index.is_some() && (a.index < b.index || is_same(a, b)));
     let (mut last, mut seen) = (BTreeMap::new(), BTreeSet::new());
     lines().find(|it| {
         let line = (it.time, it.index, it.process, it.kind, &it.f, &it.key, &it.value);
         let [second, first] = last.entry(it.process).or_insert([None; 2]);
         let (second, before) = (std::mem::replace(second, *first), first.replace(line));
-        let is_paired = second.is_some_and(|it| it.3 == EventType::Invoke);
+        let is_paired = it.kind != Invoke && second.is_some_and(|it| it.3 == Invoke);
         // Times may be coarse, indices may be placeholders, and invocations may be missing.
-        let signs = [it.time.is_some(), it.index.is_some(), is_paired];
+        let signs = [it.time.is_some(), it.index.is_some(), is_paired, is_counted];
         let is_known = goes_back && it.time.is_some() && !seen.insert(line);
         before == Some(line) && signs.iter().filter(|it| **it).count() > 1
-            || is_known && before.is_some_and(|before| before.0 > it.time)
+            || is_known && before.is_some_and(|before| before.0 > it.time && before.3 != Invoke)
     })
 }
 
 /// Returns an operation without an index that began in the first half of the time that its process
 /// has been active, or earlier. A correction of the clock is smaller.
 fn begins_again(drafts: &[Draft]) -> Option<&Draft> {
-    let has_invocations = recorded_by_clients(drafts).any(|it| it.kind == EventType::Invoke);
-    let first = if has_invocations { EventType::Invoke } else { EventType::Ok };
+    let has_invocations = recorded_by_clients(drafts).any(|it| it.kind == Invoke);
+    let first = if has_invocations { Invoke } else { EventType::Ok };
     let mut spans = BTreeMap::new();
     recorded_by_clients(drafts).filter(|it| !is_timeout(it)).find(|draft| {
         let Some(Nanos(time)) = draft.time else { return false };
@@ -141,7 +145,7 @@ fn restore_zeros(drafts: &mut [Draft]) {
     }
     let may_be_first = |at: usize| match drafts[at].kind {
         EventType::Ok | EventType::Fail => at == 0,
-        kind => kind == EventType::Invoke,
+        kind => kind == Invoke,
     };
     let bare = (0..drafts.len()).filter(|at| drafts[*at].index.is_none() && may_be_first(*at));
     let bare: Vec<usize> = bare.collect();
@@ -215,7 +219,7 @@ fn begin_final_phase(drafts: &mut [Draft]) -> bool {
     let mut ties = drafts.chunk_by_mut(|a, b| a.time.is_some() && a.time == b.time);
     ties.find(|tied| tied.iter().any(is_mark)).is_some_and(|tied| {
         tied.sort_by_key(|draft| !is_fault(draft));
-        tied.iter().any(|draft| draft.kind == EventType::Invoke && !is_fault(draft))
+        tied.iter().any(|draft| draft.kind == Invoke && !is_fault(draft))
     })
 }
 
@@ -387,7 +391,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
             return false;
         }
         previous = Some(process);
-        let turns = *kind == EventType::Invoke && *time == before;
+        let turns = *kind == Invoke && *time == before;
         // A missing invocation will directly follow the previous event of its process.
         if let Some(at) = last.filter(|at| turns || ends && drafts[*at].kind != EventType::Invoke) {
             has_ties |= turning.insert(before, *process).is_some_and(|it| it != drafts[at].process);

@@ -19,8 +19,10 @@ impl Key<'_> {
         let mut beyond = None;
         for run in Accesses::runs(self.accesses) {
             if lists.committed.contains(run[0].txn) {
-                for access in run {
-                    self.check_read(*access, &mut beyond, lists, scratch);
+                // A repeated read would report the same anomaly again.
+                let list = |access: &Access| self.table.list_read(access.action);
+                for same in run.chunk_by(|a, b| list(a) == list(b)) {
+                    self.check_read(same[0], &mut beyond, lists, scratch);
                 }
                 within::own_order(self, run, &mut lists.findings, scratch);
                 within::check(self, run, &mut lists.findings, scratch);
