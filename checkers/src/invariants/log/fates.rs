@@ -25,6 +25,8 @@ struct Log {
     open_from: Option<OpIndex>,
     /// The lowest offset of a new message. The initial ones come before it.
     first_new: Option<i64>,
+    /// The invocation of the last send whose message the reading got.
+    reached_send: Option<OpIndex>,
     /// Whether the empty polls of the reading may have come before the end.
     is_slow: bool,
 }
@@ -35,8 +37,12 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     let mut in_reading = vec![false; steps.messages.len()];
     for (step, reading) in steps.polled.iter().zip(&readings.of_step) {
         let message = &steps.messages[step.message as usize];
-        let decides = logs[message.key as usize].reading;
-        in_reading[step.message as usize] |= decides == Some(*reading);
+        let log = &mut logs[message.key as usize];
+        if log.reading == Some(*reading) {
+            in_reading[step.message as usize] = true;
+            let sent = message.only_sender().map(|txn| steps.op(txn).invoke.index);
+            log.reached_send = log.reached_send.max(sent);
+        }
         let is_refused = message.sends == 0 && message.refused == Some(step.txn);
         if message.only_sender() == Some(step.txn) || is_refused {
             findings.add("precommitted-read", [steps.op(step.txn)], || {
@@ -373,6 +379,18 @@ fn find(
             });
             return true;
         }
+    }
+    // A transaction that is visible has made all its sends. Other tools' may not be atomic.
+    let seen = message.sender.and_then(|txn| steps.txns[txn as usize].first_seen);
+    if let Some(reading) = missed_by.filter(|it| it.from <= 0 && !steps.lacks_polls)
+        && seen.is_some_and(|seen| Some(seen) < log.reached_send)
+        && sent.is_some_and(|op| op.outcome == EventType::Info && steps.history.is_run())
+    {
+        report("lost-write", reading.last, &|| {
+            let what = describe(steps, number);
+            format!("Message {what} was lost, although a poll showed that its send had committed.")
+        });
+        return true;
     }
     let is_certain = |(_, since): &Span| {
         !(message.is_consumed || steps.lacks_polls || is_moved_past(steps, number, *since))
