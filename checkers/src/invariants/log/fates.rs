@@ -335,6 +335,14 @@ fn may_block(steps: &Steps<'_>, log: &Log, reading: &Reading, message: &Message<
         && message.first_polled.is_none_or(|polled| polled.0 > reading.begin)
 }
 
+/// Returns whether a crashed transaction was visible, and so had sent this message, before the send
+/// of another that the reading got. The transactions of other tools may not be atomic.
+fn is_torn(steps: &Steps<'_>, message: &Message<'_>, log: &Log) -> bool {
+    let crashed = message.sender.filter(|txn| steps.op(*txn).outcome == EventType::Info);
+    let seen = crashed.and_then(|txn| steps.txns[txn as usize].first_seen);
+    seen.is_some() && seen < log.reached_send && !steps.is_excerpt && steps.history.is_run()
+}
+
 /// Reports a committed message that a consumer missed. `past` shows a process that read past it.
 /// Returns false if an acknowledged message was never polled, but nothing shows that it was lost.
 fn find(
@@ -380,12 +388,7 @@ fn find(
             return true;
         }
     }
-    // A transaction that is visible has made all its sends. Other tools' may not be atomic.
-    let seen = message.sender.and_then(|txn| steps.txns[txn as usize].first_seen);
-    if let Some(reading) = missed_by.filter(|it| it.from <= 0 && !steps.lacks_polls)
-        && seen.is_some_and(|seen| Some(seen) < log.reached_send)
-        && sent.is_some_and(|op| op.outcome == EventType::Info && steps.history.is_run())
-    {
+    if let Some(reading) = missed_by.filter(|it| it.from <= 0 && is_torn(steps, message, log)) {
         report("lost-write", reading.last, &|| {
             let what = describe(steps, number);
             format!("Message {what} was lost, although a poll showed that its send had committed.")
