@@ -40,6 +40,13 @@ pub(super) fn finale(main: Events<'_>, part: usize, nodes: &[NodeId]) -> FinalPh
             logs.entry(key.clone()).or_default().insert((key.clone(), value.clone()));
         }
     }
+    // A crashed transaction has committed if one of its messages was read.
+    for event in main.iter().filter(|event| event.kind() == EventType::Info) {
+        let all = || sent(event.value()).map(|(key, value, _)| (key.clone(), value.clone()));
+        if all().any(|it| logs.get(&it.0).is_some_and(|log| log.contains(&it))) {
+            all().for_each(|it| _ = logs.entry(it.0.clone()).or_default().insert(it));
+        }
+    }
     let logs: Vec<_> = logs.into_iter().collect();
     let parts: Vec<_> = logs.chunks(part).collect();
     let reader = |(number, node): (usize, &NodeId)| {

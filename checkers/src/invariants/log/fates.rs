@@ -25,8 +25,6 @@ struct Log {
     open_from: Option<OpIndex>,
     /// The lowest offset of a new message. The initial ones come before it.
     first_new: Option<i64>,
-    /// The invocation of the last send whose message the reading got.
-    reached_send: Option<OpIndex>,
     /// Whether the empty polls of the reading may have come before the end.
     is_slow: bool,
 }
@@ -37,12 +35,8 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     let mut in_reading = vec![false; steps.messages.len()];
     for (step, reading) in steps.polled.iter().zip(&readings.of_step) {
         let message = &steps.messages[step.message as usize];
-        let log = &mut logs[message.key as usize];
-        if log.reading == Some(*reading) {
-            in_reading[step.message as usize] = true;
-            let sent = message.only_sender().map(|txn| steps.op(txn).invoke.index);
-            log.reached_send = log.reached_send.max(sent);
-        }
+        let decides = logs[message.key as usize].reading;
+        in_reading[step.message as usize] |= decides == Some(*reading);
         let is_refused = message.sends == 0 && message.refused == Some(step.txn);
         if message.only_sender() == Some(step.txn) || is_refused {
             findings.add("precommitted-read", [steps.op(step.txn)], || {
@@ -335,12 +329,13 @@ fn may_block(steps: &Steps<'_>, log: &Log, reading: &Reading, message: &Message<
         && message.first_polled.is_none_or(|polled| polled.0 > reading.begin)
 }
 
-/// Returns whether a crashed transaction was visible, and so had sent this message, before the send
-/// of another that the reading got. The transactions of other tools may not be atomic.
-fn is_torn(steps: &Steps<'_>, message: &Message<'_>, log: &Log) -> bool {
+/// Returns whether nobody got a message, although the final phase of a run has waited for it,
+/// because a poll had shown another one of its crashed transaction.
+fn is_torn(steps: &Steps<'_>, message: &Message<'_>) -> bool {
     let crashed = message.sender.filter(|txn| steps.op(*txn).outcome == EventType::Info);
     let seen = crashed.and_then(|txn| steps.txns[txn as usize].first_seen);
-    seen.is_some() && seen < log.reached_send && !steps.is_excerpt && steps.history.is_run()
+    let is_early = |seen| steps.history.is_run() && final_phase::mark(steps.history) > Some(seen);
+    message.reader.is_none() && !steps.is_excerpt && seen.is_some_and(is_early)
 }
 
 /// Reports a committed message that a consumer missed. `past` shows a process that read past it.
@@ -388,10 +383,14 @@ fn find(
             return true;
         }
     }
-    if let Some(reading) = missed_by.filter(|it| it.from <= 0 && is_torn(steps, message, log)) {
+    if let Some(reading) =
+        missed_by.filter(|it| it.is_final && it.from <= 0 && is_torn(steps, message))
+    {
         report("lost-write", reading.last, &|| {
             let what = describe(steps, number);
-            format!("Message {what} was lost, although a poll showed that its send had committed.")
+            format!(
+                "Message {what} was lost, although a poll showed that its transaction committed."
+            )
         });
         return true;
     }
