@@ -331,11 +331,12 @@ fn may_block(steps: &Steps<'_>, log: &Log, reading: &Reading, message: &Message<
 
 /// Returns whether nobody got a message, although the final phase of a run has waited for it,
 /// because a poll had shown another one of its crashed transaction.
-fn is_torn(steps: &Steps<'_>, message: &Message<'_>) -> bool {
+fn is_torn(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> bool {
     let crashed = message.sender.filter(|txn| steps.op(*txn).outcome == EventType::Info);
     let seen = crashed.and_then(|txn| steps.txns[txn as usize].first_seen);
     let is_early = |seen| steps.history.is_run() && final_phase::mark(steps.history) > Some(seen);
-    message.reader.is_none() && !steps.is_excerpt && seen.is_some_and(is_early)
+    let is_whole = reading.is_final && reading.from <= 0 && !steps.is_excerpt;
+    is_whole && message.reader.is_none() && seen.is_some_and(is_early)
 }
 
 /// Reports a committed message that a consumer missed. `past` shows a process that read past it.
@@ -383,15 +384,10 @@ fn find(
             return true;
         }
     }
-    if let Some(reading) =
-        missed_by.filter(|it| it.is_final && it.from <= 0 && is_torn(steps, message))
-    {
-        report("lost-write", reading.last, &|| {
-            let what = describe(steps, number);
-            format!(
-                "Message {what} was lost, although a poll showed that its transaction committed."
-            )
-        });
+    if let Some(reading) = missed_by.filter(|it| is_torn(steps, message, it)) {
+        let why = "although a poll showed that its transaction committed";
+        let explain = || format!("Message {} was lost, {why}.", describe(steps, number));
+        report("lost-write", reading.last, &explain);
         return true;
     }
     let is_certain = |(_, since): &Span| {
