@@ -160,6 +160,7 @@ fn add_fields(draft: &mut Draft, fields: Option<&Value>, names: &mut Names) {
     for (name, value) in fields.and_then(Value::as_map).into_iter().flatten() {
         match (name.as_str(), value.as_str()) {
             (Some("node"), Some(node)) => draft.node = Some(names.get(node)),
+            (Some("error"), _) => draft.error = Some(value.clone()),
             (Some(name), _) => draft.extra.push((names.get(name), value.clone())),
             _ => {}
         }
@@ -250,7 +251,10 @@ fn log_line(out: &mut String, history: &History, event: EventView<'_>) -> std::f
     use std::fmt::Write;
     let node = event.node().into_iter().map(|node| ("node", Value::str(node)));
     let extra = event.extra().iter().map(|(name, value)| (name.as_str(), value.clone()));
-    let fields = node.chain(extra).map(|(name, value)| (Value::str(name), value));
+    // After an invocation, an error would look like a second value.
+    let is_invocation = event.kind() == EventType::Invoke;
+    let error = event.error().filter(|_| is_invocation).map(|error| ("error", error.clone()));
+    let fields = node.chain(error).chain(extra).map(|(name, value)| (Value::str(name), value));
     let fields: Vec<(Value, Value)> = fields.collect();
     if !fields.is_empty() {
         write!(out, "INFO  {FIELDS}")?;
@@ -270,8 +274,7 @@ fn log_line(out: &mut String, history: &History, event: EventView<'_>) -> std::f
     let input = history.op_at(event.index).map(|op| op.input());
     let refused = Value::list([Value::str(REFUSED)]);
     let cas_failed = event.kind() == EventType::Fail && event.f().as_str() == "cas";
-    // After an invocation, an error would look like a second value.
-    match event.error().filter(|_| event.kind() != EventType::Invoke) {
+    match event.error().filter(|_| !is_invocation) {
         Some(Value::Str(error))
             if may_time_out && error == TIMED_OUT && input == Some(event.value()) =>
         {
