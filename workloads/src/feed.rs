@@ -71,7 +71,8 @@ impl Workload for Feed {
         let newest = seen.chain(missing.values().flatten().copied()).max().unwrap_or(0);
         let view = |node: &NodeId| await_view(*node, newest);
         let read = |node: &NodeId| {
-            Box::new(ReadAll { node: *node, after: 0, missing: missing.clone() }) as Box<dyn Task>
+            let task = ReadAll { node: *node, after: 0, until: 0, missing: missing.clone() };
+            Box::new(task) as Box<dyn Task>
         };
         // A read from the beginning cannot stand in for a reader that is stuck at its position.
         let resume = |node: &NodeId| {
@@ -79,7 +80,7 @@ impl Workload for Feed {
             let mut own = main.iter().filter(|it| it.node() == Some(&name));
             let last = own.rfind(|it| it.f().as_str() == "poll" && it.kind() == EventType::Invoke);
             let after = last?.value().as_int()?;
-            let task = ReadAll { node: *node, after, missing: [(0, Some(newest))].into() };
+            let task = ReadAll { node: *node, after, until: newest, missing: BTreeMap::new() };
             (0 < after && after < newest).then(|| Box::new(task) as Box<dyn Task>)
         };
         let reads = self.nodes.iter().map(read).chain(self.nodes.iter().filter_map(resume));
@@ -263,6 +264,8 @@ fn await_view(node: NodeId, newest: i64) -> Box<dyn Task> {
 struct ReadAll {
     node: NodeId,
     after: i64,
+    /// A position that it must reach.
+    until: i64,
     /// The acknowledged events that it has not seen, with their positions if these are known.
     missing: BTreeMap<i64, Option<i64>>,
 }
@@ -285,7 +288,7 @@ impl Task for ReadAll {
         let may_come = |position: &Option<i64>| position.is_none_or(|it| it > self.after);
         if self.after > before {
             Progress::New
-        } else if self.missing.values().any(may_come) {
+        } else if self.after < self.until || self.missing.values().any(may_come) {
             Progress::Same
         } else {
             Progress::Complete

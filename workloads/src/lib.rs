@@ -14,6 +14,7 @@ pub mod counter;
 pub mod feed;
 pub mod finale;
 pub mod generator;
+pub mod kinds;
 pub mod kv;
 pub mod list;
 pub mod lock;

@@ -12,7 +12,6 @@ use quorate_checkers::history::Events;
 use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::Model;
 use quorate_checkers::transactions;
-use quorate_checkers::value::Value;
 use quorate_targets::api::{Outcome, Request, kv::Session};
 use quorate_targets::node::NodeId;
 
@@ -79,32 +78,6 @@ pub trait Workload: Send {
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
         kv::decode(invocation, outcome)
     }
-}
-
-/// Checks whether an operation of a workload asks for a change.
-pub fn is_change(f: &str, value: &Value) -> bool {
-    let names = "acquire add append broadcast cas enqueue generate inc insert place put request \
-                 send transfer write";
-    has_step(value, &["delete"]) || has_writes(value) || names.split(' ').any(|name| name == f)
-}
-
-/// Checks whether an operation that returned this `result` has changed something. A delete has not
-/// if its transaction found no row, nor has an order that was refused.
-pub fn has_changed(f: &str, result: &Value) -> bool {
-    let finds_nothing = |step: &Value| matches!(step.as_list(), Some([f, _, Value::Null]) if f.as_str() == Some("r"));
-    let is_idle = has_step(result, &["delete"]) && result.items_or_self().iter().any(finds_nothing);
-    is_change(f, result) && !is_idle && (f, result.as_str()) != ("place", Some("refused"))
-}
-
-/// Checks whether the value of an operation is a transaction with a step that writes.
-pub fn has_writes(value: &Value) -> bool {
-    has_step(value, &["w", "append", "insert"])
-}
-
-/// Checks whether the value of an operation is a transaction with a step of one of these names.
-pub fn has_step(value: &Value, names: &[&str]) -> bool {
-    let steps = value.as_list().unwrap_or_default().iter();
-    steps.filter_map(|step| step.as_list()?.first()?.as_str()).any(|name| names.contains(&name))
 }
 
 /// Creates a workload from its two phases. Everything else is the default of [`Workload`].

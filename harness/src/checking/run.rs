@@ -7,30 +7,16 @@ use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
-use quorate_workloads::workload::{self, has_changed, has_step, has_writes};
+use quorate_workloads::kinds::{self, KINDS, has_changed, has_writes, is_idle};
 use std::collections::BTreeSet;
 
 /// If no larger share of the operations succeeds after the first fault, the run has tested nothing.
 const ANSWERED_MIN: f64 = 0.01;
 /// With fewer reads or changes than this, all reads may find the same by chance.
-pub(super) const SUCCESSES_MIN: usize = 20;
+pub(crate) const SUCCESSES_MIN: usize = 20;
 
 /// Why a run of transactions is undecided if the database refused all changes.
 pub(crate) const NO_WRITES: &str = "no transaction that writes succeeded";
-
-/// A kind of operation, with a test of its argument.
-type Kind = (&'static str, fn(&Value) -> bool);
-
-/// The kinds of operation that `stats` cannot distinguish by their names.
-const KINDS: [Kind; 5] = [
-    ("transaction that reads", |it| has_step(it, &["r"])),
-    ("transaction that deletes a row", |it| has_step(it, &["delete"])),
-    ("read by a predicate", |it| steps(it).any(|(f, key)| f == "rp" && *key != true.into())),
-    ("transaction that writes and has several keys", |it| {
-        has_writes(it) && steps(it).zip(steps(it).skip(1)).any(|(a, b)| a.1 != b.1)
-    }),
-    ("decrement", |it| matches!(it.as_int(), Some(..0))),
-];
 
 /// Reports "unknown" for runs that were interrupted or whose faults had no effect.
 pub(super) static RUN: Checker = Checker {
@@ -55,7 +41,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
         return Some(NO_WRITES.to_owned());
     }
     if let Some(kind) = never_succeeded(case.history) {
-        return Some(format!("no {kind} succeeded"));
+        return Some(format!("no {kind} succeeded during the load"));
     }
     // Weak models allow a database to store nothing, and a bank keeps its total that way.
     let may_forget = case.claims.transactions.is_some()
@@ -97,21 +83,19 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     })
 }
 
-/// Names a kind of operation that often failed and never succeeded, but has the name of others.
+/// Names a kind of operation that often failed in the load, and never succeeded there.
 fn never_succeeded(history: &History) -> Option<&'static str> {
-    let is_idle = |result: &Value| has_step(result, &["delete"]) && !has_changed("txn", result);
+    let end = final_phase::begin(history).map(|event| event.index);
     let found = KINDS.iter().find(|(_, is_kind)| {
-        let ops = || history.ops().filter(|op| is_kind(op.input()));
-        ops().filter_map(|op| op.output()).all(is_idle)
-            && ops().filter(|op| op.outcome != EventType::Ok).count() >= SUCCESSES_MIN
+        let load = history.ops().take_while(|op| end.is_none_or(|end| op.invoke.index < end));
+        let mut ops = load.filter(|op| is_kind(op.f(), op.input()));
+        let failures = ops.try_fold(0, |failures, op| match op.output() {
+            Some(result) => is_idle(op.f(), result).then_some(failures),
+            None => Some(failures + 1),
+        });
+        failures >= Some(SUCCESSES_MIN)
     });
     found.map(|(name, _)| *name)
-}
-
-/// Returns the names and keys of the steps of a transaction.
-fn steps(value: &Value) -> impl Iterator<Item = (&str, &Value)> {
-    let steps = value.as_list().unwrap_or_default().iter().filter_map(Value::as_list);
-    steps.filter_map(|step| step.first()?.as_str().zip(step.get(1)))
 }
 
 /// Returns what is wrong if no change succeeded in the load that followed the last healing. There
@@ -131,13 +115,17 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
         return Some(why.to_owned());
     }
     let since = changed.map(|time| format!(" after {:.1} s", time.0 as f64 / 1e9));
-    let refusal = (last.output() == Some(&"refused".into())).then_some("refused; is all sold out?");
-    let error = last.complete.and_then(EventView::error_line).or(refusal);
+    let sign = match last.complete.and_then(EventView::error_line) {
+        Some(error) => format!(". The last error: {error:.200}"),
+        None if last.output() == Some(&"refused".into()) => {
+            ". The last order was refused; check that new items are in stock".to_owned()
+        }
+        None => String::new(),
+    };
     Some(format!(
-        "no change succeeded{}, not even in {:.0} s without faults{}",
+        "no change succeeded{}, not even in {:.0} s without faults{sign}",
         since.unwrap_or_default(),
-        (end.time().0 - healed.time().0) as f64 / 1e9,
-        error.map_or_default(|error| format!(". The last error: {error:.200}"))
+        (end.time().0 - healed.time().0) as f64 / 1e9
     ))
 }
 
@@ -184,7 +172,7 @@ pub(super) fn invisible_changes(history: &History) -> Option<String> {
 }
 
 fn is_change(op: &OpView<'_>) -> bool {
-    workload::is_change(op.f(), op.input())
+    kinds::is_change(op.f(), op.input())
 }
 
 /// Returns the values that an operation read before it changed anything.
@@ -264,12 +252,23 @@ mod tests {
             ("txn", r#"[["r",1,null]]"#, r#"[["w",1,5]]"#, false),
             ("txn", r#"[["rp",["=",1],null]]"#, r#"[["rp",true,{}]]"#, false),
             ("txn", r#"[["w",1,5],["w",2,5]]"#, r#"[["w",1,5],["w",1,6]]"#, false),
+            ("txn", r#"[["r",1,null],["w",1,5]]"#, r#"[["w",1,6],["r",1,6]]"#, false),
             ("add", "-1", "1", false),
+            ("append", r#"{"event":1,"expected":0}"#, r#"{"event":2}"#, false),
+            ("view", "7", "0", false),
+            ("view", "7", "8", true),
         ] {
             let mut events = vec![op(f, failed, Some("fail")); 20];
             events.push(op(f, succeeded, Some("ok")));
             assert_eq!(never_succeeded(&history(&events)).is_none(), is_enough, "{succeeded}");
         }
+    }
+
+    #[test]
+    fn a_final_read_does_not_stand_in_for_those_of_the_load() {
+        let mut events = vec![op("read", "null", Some("fail")); 20];
+        events.extend([phase(final_phase::FINAL_PHASE), op("read", "1", Some("ok"))]);
+        assert_eq!(never_succeeded(&history(&events)), Some("read"));
     }
 
     #[test]

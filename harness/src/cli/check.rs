@@ -196,8 +196,7 @@ fn draw(history: &History, request: &Request, verdict: &Verdict) -> Result<Strin
     let has_rows = request.claims.guarantees.contains(&&checker::CAUSAL_REVERSE);
     ensure!(!has_rows, usage_error("--dot does not support reads that return lists of rows"));
     let fits = |it: &ModelKind| matches!(it, ModelKind::Register | ModelKind::MultiRegister);
-    let why = "--dot supports only transactions, and reads and writes of registers";
-    ensure!(request.claims.objects.first().is_none_or(fits), usage_error(why));
+    ensure!(request.claims.objects.first().is_none_or(fits), usage_error(dot::UNSUPPORTED));
     let assumed = checking::as_checked(history, request, verdict);
     let (history, claims) = (assumed.as_ref().unwrap_or(history), &request.claims);
     let keys = claims.transactions.as_ref().map_or_default(|it| it.keys);

@@ -13,6 +13,8 @@ use quorate_checkers::transactions::{
 use quorate_checkers::verdict::{Valid, Verdict};
 use std::fmt::Write;
 
+/// Why other histories have no graph.
+pub const UNSUPPORTED: &str = "--dot supports only transactions, and reads and writes of registers";
 /// The maximum length of a text in characters.
 const TEXT_MAX: usize = 60;
 
@@ -39,9 +41,7 @@ pub fn of_history(
         for (number, group) in partition.groups().enumerate() {
             let precedence = Precedence::of(&group, deadlines).map_err(|error| {
                 let key = group.key.map_or_default(|key| format!("key {key}: "));
-                usage_error(format!(
-                    "--dot supports only transactions, and reads and writes of registers; {key}{error}"
-                ))
+                usage_error(format!("{UNSUPPORTED}; {key}{error}"))
             })?;
             if let Some(key) = group.key {
                 let title = quoted(&[format!("key {key}")]);

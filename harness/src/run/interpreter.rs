@@ -14,7 +14,7 @@ mod clients;
 #[cfg(test)]
 mod tests;
 
-use crate::checking::stopped;
+use crate::checking::{run::SUCCESSES_MIN, stopped};
 use crate::plan::duration;
 use crate::plan::nemesis::windows::{FaultEvent, fault_event};
 use crate::plan::nemesis::{Action, FaultOutcome, Scheduled};
@@ -35,7 +35,7 @@ use quorate_checkers::value::Value;
 use quorate_targets::api::Outcome;
 use quorate_workloads::generator::stagger::gap_at_rate;
 use quorate_workloads::generator::{Combine, Context, Generator, Next, after};
-use quorate_workloads::workload::{has_changed, is_change};
+use quorate_workloads::kinds::{is_change, is_idle};
 use std::time::Duration;
 
 /// The longest wait of the loop, and the interval at which the observer is called.
@@ -50,11 +50,12 @@ type Observer<'a> = &'a mut dyn FnMut(&State<'_>, &Recorder) -> Result<()>;
 /// What has happened since a change last succeeded.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SinceChange {
-    Nothing,
+    /// This many changes have failed while there was no fault.
+    Failures(usize),
     /// A fault was healed.
     Healing,
-    /// A fault was healed, and then a change was tried.
-    Attempt,
+    /// A fault was healed and then a change was tried, or many have failed without a fault.
+    Stall,
 }
 
 /// The state of the interpreter, which lasts over the phases of a run.
@@ -69,6 +70,8 @@ pub struct Interpreter<'a> {
     /// How long the fault actions of this phase have taken, or waited for the workload.
     delay: Duration,
     since_change: SinceChange,
+    /// A fault has begun, and none has ended since.
+    is_disturbed: bool,
     /// The user wants the run to end.
     interrupted: bool,
     /// The world cannot continue, so there is nothing to wait for.
@@ -87,7 +90,8 @@ impl<'a> Interpreter<'a> {
             observer: None,
             injecting: None,
             delay: Duration::ZERO,
-            since_change: SinceChange::Nothing,
+            since_change: SinceChange::Failures(0),
+            is_disturbed: false,
             interrupted: false,
             stopped: false,
             last_tick: Nanos(0),
@@ -167,9 +171,9 @@ impl<'a> Interpreter<'a> {
         if continues { Ok(()) } else { self.await_nodes(load) }
     }
 
-    /// Returns whether changes were tried since the end of some fault, and none has succeeded.
+    /// Returns whether the database may no longer accept changes.
     fn is_stalled(&self) -> bool {
-        self.since_change == SinceChange::Attempt && !self.is_over()
+        self.since_change == SinceChange::Stall && !self.is_over()
     }
 
     fn await_nodes(&mut self, load: &mut dyn Generator) -> Result<()> {
@@ -336,6 +340,7 @@ impl<'a> Interpreter<'a> {
     fn inject(&mut self, action: &Action) -> Result<()> {
         self.note(action.f(), Value::from(action.value()))?;
         self.injecting = Some((action.f(), self.world.now()));
+        self.is_disturbed |= matches!(fault_event(action.f()), FaultEvent::Begins(_));
         self.world.inject(action);
         Ok(())
     }
@@ -348,10 +353,11 @@ impl<'a> Interpreter<'a> {
         if !self.run.plan.is_simulated() {
             self.delay += Duration::from_nanos(now.0 - begin.0);
         }
-        if self.since_change == SinceChange::Nothing
-            && matches!(fault_event(f), FaultEvent::Ends(_))
-        {
-            self.since_change = SinceChange::Healing;
+        if let FaultEvent::Ends(_) = fault_event(f) {
+            self.is_disturbed = false;
+            if self.since_change != SinceChange::Stall {
+                self.since_change = SinceChange::Healing;
+            }
         }
         let (word, value, why) = match outcome {
             FaultOutcome::Installed(value) => ("installed", Value::from(value), None),
@@ -368,9 +374,13 @@ impl<'a> Interpreter<'a> {
         let time = self.world.now();
         let event = self.recorder.record(Event { time, ..event })?;
         self.since_change = match (self.since_change, event.kind) {
-            (SinceChange::Nothing, _) => SinceChange::Nothing,
-            (_, EventType::Ok) if has_changed(&event.f, &event.value) => SinceChange::Nothing,
-            (_, EventType::Invoke) if is_change(&event.f, &event.value) => SinceChange::Attempt,
+            (unchanged, _) if !is_change(&event.f, &event.value) => unchanged,
+            (_, EventType::Ok) if !is_idle(&event.f, &event.value) => SinceChange::Failures(0),
+            (SinceChange::Healing, EventType::Invoke) => SinceChange::Stall,
+            (SinceChange::Failures(SUCCESSES_MIN..), _) => SinceChange::Stall,
+            (SinceChange::Failures(count), EventType::Fail | EventType::Info) => {
+                SinceChange::Failures(count + usize::from(!self.is_disturbed))
+            }
             (unchanged, _) => unchanged,
         };
         generator.update(&Context { time, threads: &self.clients.threads }, thread, &event);

@@ -268,10 +268,14 @@ fn print_anomalies(
     for anomaly in &shown {
         outln!("\n{}", describe_anomaly(anomaly, history, plan, Style::stdout()).join("\n"));
     }
-    if let Some(others) = headline::count_more(verdict, &shown, "other violation") {
+    let crashes = others.iter().filter(is_death).count() - death.iter().count();
+    let crashes = (crashes > 0)
+        .then(|| format!("{crashes} other crash{}", if crashes > 1 { "es" } else { "" }));
+    let others = [headline::count_more(verdict, &shown, "other violation"), crashes];
+    if let others @ [_, ..] = &others.into_iter().flatten().collect::<Vec<_>>()[..] {
         let has_more = shown.len() < verdict.anomalies.len();
         let hint = if has_more { format!("; see `{place}`") } else { String::new() };
-        outln!("\n  and {others}{hint}");
+        outln!("\n  and {}{hint}", text::list(others));
     }
 }
 

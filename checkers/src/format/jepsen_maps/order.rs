@@ -67,8 +67,9 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
                    test are out of order, put them in order";
         return Err((draft.at, syntax(why)));
     }
-    if let Some(draft) = first_copy(drafts) {
-        return Err((draft.at, syntax("this line repeats an earlier one; remove the copies")));
+    if let Some(draft) = (!is_numbered(drafts)).then(|| first_copy(drafts)).flatten() {
+        let why = "this line repeats an earlier one of its process; remove the copies";
+        return Err((draft.at, syntax(why)));
     }
     let (mut seen, goes_back) = (BTreeSet::new(), seams(drafts).next().is_some());
     // An invocation and its completion may share an index, and timeouts may have a placeholder.

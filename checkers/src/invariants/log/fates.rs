@@ -329,14 +329,14 @@ fn may_block(steps: &Steps<'_>, log: &Log, reading: &Reading, message: &Message<
         && message.first_polled.is_none_or(|polled| polled.0 > reading.begin)
 }
 
-/// Returns whether nobody got a message, although the final phase of a run has waited for it,
-/// because a poll had shown another one of its crashed transaction.
-fn is_torn(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> bool {
-    let crashed = message.sender.filter(|txn| steps.op(*txn).outcome == EventType::Info);
-    let seen = crashed.and_then(|txn| steps.txns[txn as usize].first_seen);
-    let is_early = |seen| steps.history.is_run() && final_phase::mark(steps.history) > Some(seen);
+/// Returns the poll of a run's load that showed the commit of a message's crashed transaction, if
+/// the final phase has therefore waited for the message, and nobody got it there.
+fn commit_of_lost(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> Option<OpIndex> {
+    let crashed = message.sender.filter(|txn| steps.op(*txn).outcome == EventType::Info)?;
+    let seen = steps.txns[crashed as usize].first_seen?;
     let is_whole = reading.is_final && reading.from <= 0 && !steps.is_excerpt;
-    is_whole && message.reader.is_none() && seen.is_some_and(is_early)
+    let is_early = || final_phase::mark(steps.history) > message.last_polled.max(Some(seen));
+    (is_whole && steps.history.is_run() && is_early()).then_some(seen)
 }
 
 /// Reports a committed message that a consumer missed. `past` shows a process that read past it.
@@ -354,10 +354,12 @@ fn find(
     if sent.is_none() && !message.is_initial {
         return true;
     }
+    let commit = missed_by.and_then(|reading| commit_of_lost(steps, message, reading));
     let mut report = |kind, by: u32, explain: &dyn Fn() -> String| {
         let log = &steps.keys[message.key as usize];
         let failed = message.reader.filter(|_| !message.is_consumed).map(|txn| steps.op(txn));
-        let ops = sent.into_iter().chain(failed).chain([steps.history.op(by as usize)]);
+        let shown = commit.and_then(|end| steps.history.op_at(end)).or(failed);
+        let ops = sent.into_iter().chain(shown).chain([steps.history.op(by as usize)]);
         findings.add_about(kind, (Some(log), message.value), ops, explain);
     };
     let key = || name(&steps.keys[message.key as usize]);
@@ -384,8 +386,8 @@ fn find(
             return true;
         }
     }
-    if let Some(reading) = missed_by.filter(|it| is_torn(steps, message, it)) {
-        let why = "although a poll showed that its transaction committed";
+    if let Some(reading) = missed_by.filter(|_| commit.is_some()) {
+        let why = "although an earlier poll showed that its send took effect";
         let explain = || format!("Message {} was lost, {why}.", describe(steps, number));
         report("lost-write", reading.last, &explain);
         return true;

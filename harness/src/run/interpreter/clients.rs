@@ -17,7 +17,8 @@ use quorate_targets::api::kv::Session;
 use quorate_targets::api::{Outcome, Response, txn};
 use quorate_targets::node::NodeId;
 use quorate_workloads::generator::Invocation;
-use quorate_workloads::workload::{Completion, Workload, is_change};
+use quorate_workloads::kinds::is_change;
+use quorate_workloads::workload::{Completion, Workload};
 use std::collections::BTreeMap;
 use std::mem;
 

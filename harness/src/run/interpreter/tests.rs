@@ -140,15 +140,21 @@ fn a_final_phase_that_is_too_short_blames_nobody() {
 fn the_load_continues_until_a_change_succeeds() {
     // The load has 10 operations per second for 10 seconds, and the last healing ends at 15.
     let always: fn(usize) -> (u64, bool) = |_| (1, true);
-    for (answer, seconds, is_stalled) in [
-        (always, 15..16, false),
-        (|request| (1, !(20..300).contains(&request)), 30..40, false),
-        (|request| (1, request < 20), 45..46, true),
+    let kill = serde_json::from_str(r#"{"f":"kill","aim":{"nodes":["n1"]}}"#);
+    let (healed, lasting) = (Some(Action::End(FaultKind::Kill)), Some(kill.unwrap()));
+    for (answer, action, seconds, is_stalled) in [
+        (always, &healed, 15..16, false),
+        (|request| (1, !(20..300).contains(&request)), &healed, 30..40, false),
+        (|request| (1, request < 20), &healed, 45..46, true),
+        (|request| (1, request < 20), &lasting, 15..16, false),
+        (|request| (1, request < 20), &None, 40..41, true),
+        (|request| (1, request < 90), &None, 10..11, false),
     ] {
         let events = record(answer, |interpreter| {
             let plan = &mut interpreter.run.plan;
             (plan.rate, plan.time_limit) = (10.0, Duration::from_secs(10));
-            plan.schedule = vec![Scheduled { at_ms: 0, action: Action::End(FaultKind::Kill) }];
+            plan.schedule =
+                Vec::from_iter(action.clone().map(|action| Scheduled { at_ms: 0, action }));
             interpreter.main_phase().unwrap();
             interpreter.note(FINAL_PHASE, Value::Null).unwrap();
         });
