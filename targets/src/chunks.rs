@@ -55,6 +55,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The context of a node of this database.
+type Cx<'a> = Context<'a, Chunks>;
+
 /// The interval at which a node repeats what may have been lost, called a *beat*.
 const BEAT: Duration = Duration::from_millis(100);
 
@@ -174,7 +177,7 @@ impl Node for Chunks {
         })
     }
 
-    fn step(&mut self, input: Input<Chunks>, cx: &mut Context<'_, Chunks>) {
+    fn step(&mut self, input: Input<Chunks>, cx: &mut Cx<'_>) {
         match input {
             Input::Start => {
                 cx.set_timer(Timer::Beat, BEAT);
@@ -209,7 +212,7 @@ impl Node for Chunks {
 }
 
 impl Chunks {
-    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Chunks>) {
+    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Cx<'_>) {
         match message {
             Message::Master(message) => self.step_master(Input::Message { from, message }, cx),
             Message::Forward(call) => self.execute(call, cx),
@@ -234,12 +237,12 @@ impl Chunks {
     }
 
     /// Sends a message, or handles it at once if it is for this node.
-    fn send(&mut self, to: NodeId, message: Message, cx: &mut Context<'_, Chunks>) {
+    fn send(&mut self, to: NodeId, message: Message, cx: &mut Cx<'_>) {
         if to == self.id { self.receive(to, message, cx) } else { cx.send(to, message) }
     }
 
     /// Passes an input to this node's replica of the master, and acts on its decisions.
-    fn step_master(&mut self, input: Input<MasterReplica>, cx: &mut Context<'_, Chunks>) {
+    fn step_master(&mut self, input: Input<MasterReplica>, cx: &mut Cx<'_>) {
         let (before, was_master) = (self.master.applied(), self.is_master());
         let copies = || self.copies.iter().map(|(chunk, copy)| copy.record(*chunk, 0)).collect();
         MASTER.run(cx, copies, |cx| {

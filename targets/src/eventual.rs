@@ -82,6 +82,9 @@ use message::OperationId;
 use std::collections::{BTreeMap, VecDeque};
 use store::Store;
 
+/// The context of a node of this database.
+type Cx<'a> = Context<'a, Eventual>;
+
 /// The maximum number of operations that a node coordinates at once. Beyond it, the node refuses.
 pub const OPERATIONS_MAX: usize = 4096;
 
@@ -133,7 +136,7 @@ impl Node for Eventual {
         journal::boot(config, journal)
     }
 
-    fn step(&mut self, input: Input<Eventual>, cx: &mut Context<'_, Eventual>) {
+    fn step(&mut self, input: Input<Eventual>, cx: &mut Cx<'_>) {
         self.reached_states.clear();
         self.acknowledged.clear();
         match input {
@@ -166,7 +169,7 @@ impl Node for Eventual {
 }
 
 impl Eventual {
-    fn rearm(&self, timer: Timer, cx: &mut Context<'_, Eventual>) {
+    fn rearm(&self, timer: Timer, cx: &mut Cx<'_>) {
         let after = match timer {
             Timer::Gossip => self.options.gossip,
             Timer::Handoff => self.options.handoff,
@@ -178,7 +181,7 @@ impl Eventual {
         cx.set_timer(timer, after);
     }
 
-    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Eventual>) {
+    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Cx<'_>) {
         self.detector.record_message(from);
         match message {
             Message::Get { id, key } => {
@@ -202,7 +205,7 @@ impl Eventual {
     }
 
     /// Sends a message. One to the node itself waits until the end of the step.
-    fn send(&mut self, to: NodeId, message: Message, cx: &mut Context<'_, Eventual>) {
+    fn send(&mut self, to: NodeId, message: Message, cx: &mut Cx<'_>) {
         if to == self.config.id {
             return self.own.push_back(message);
         }
@@ -218,7 +221,7 @@ impl Eventual {
 
     /// Returns the reading of this node's clock, with the error set by the option
     /// `clock-skew-ms`.
-    fn now(&self, cx: &Context<'_, Eventual>) -> crate::node::Time {
+    fn now(&self, cx: &Cx<'_>) -> crate::node::Time {
         let skew = self.options.skew_ns.saturating_mul(u64::from(self.config.id.0));
         crate::node::Time(cx.now().0.saturating_add(skew))
     }

@@ -58,6 +58,9 @@ use crate::options::Reader;
 use crate::replica::Embedding;
 use book::SagaLog;
 
+/// The context of a node of this database.
+type Cx<'a> = Context<'a, SagaOrders>;
+
 /// The two nodes that may lead.
 pub const ORCHESTRATORS: [NodeId; 2] = [NodeId(1), NodeId(5)];
 /// The node that charges customers.
@@ -121,7 +124,7 @@ impl Node for SagaOrders {
         Ok(SagaOrders::Service(Box::new(node)))
     }
 
-    fn step(&mut self, input: Input<SagaOrders>, cx: &mut Context<'_, SagaOrders>) {
+    fn step(&mut self, input: Input<SagaOrders>, cx: &mut Cx<'_>) {
         match self {
             SagaOrders::Orders(node) => node.step(input, cx),
             SagaOrders::Service(node) => node.step(input, cx),

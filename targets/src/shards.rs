@@ -65,6 +65,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The context of a node of this database.
+type Cx<'a> = Context<'a, Shards>;
+
 /// The commit protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
@@ -151,7 +154,7 @@ impl Node for Shards {
         Ok(node)
     }
 
-    fn step(&mut self, input: Input<Shards>, cx: &mut Context<'_, Shards>) {
+    fn step(&mut self, input: Input<Shards>, cx: &mut Cx<'_>) {
         match input {
             Input::Start => {
                 cx.persist(Record::Boot(self.boots));
@@ -182,7 +185,7 @@ impl Node for Shards {
 }
 
 impl Shards {
-    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Shards>) {
+    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Cx<'_>) {
         match message {
             Message::Prepare { txn, ops, participants, settled } => {
                 self.state.outcomes.settle(txn.coordinator, settled);
@@ -247,7 +250,7 @@ impl Shards {
     }
 
     /// Replaces the journal by the state and the open transactions.
-    fn save(&mut self, cx: &mut Context<'_, Shards>) {
+    fn save(&mut self, cx: &mut Cx<'_>) {
         let mut records = vec![Record::State(Arc::new(self.state.clone()))];
         records.push(Record::Boot(self.boots));
         let prepared = self.prepared.iter().map(|(txn, open)| Record::Prepared(*txn, open.clone()));
@@ -263,7 +266,7 @@ impl Shards {
     }
 
     /// Sends a message. One to the node itself waits until the end of the step.
-    fn send(&mut self, to: NodeId, message: Message, cx: &mut Context<'_, Shards>) {
+    fn send(&mut self, to: NodeId, message: Message, cx: &mut Cx<'_>) {
         if to == self.config.id {
             return self.own.push_back(message);
         }
@@ -271,7 +274,7 @@ impl Shards {
     }
 
     /// Sends a message to each of these nodes.
-    fn send_all(&mut self, to: &BTreeSet<NodeId>, message: &Message, cx: &mut Context<'_, Shards>) {
+    fn send_all(&mut self, to: &BTreeSet<NodeId>, message: &Message, cx: &mut Cx<'_>) {
         for node in to {
             self.send(*node, message.clone(), cx);
         }

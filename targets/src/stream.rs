@@ -63,6 +63,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The context of a node of this database.
+type Cx<'a> = Context<'a, Stream>;
+
 /// The interval of a node's periodic checks, called a *beat*.
 const BEAT: Duration = Duration::from_millis(50);
 /// The number of beats without a message after which a node counts as dead or out of sync.
@@ -290,7 +293,7 @@ impl Node for Stream {
         })
     }
 
-    fn step(&mut self, input: Input<Stream>, cx: &mut Context<'_, Stream>) {
+    fn step(&mut self, input: Input<Stream>, cx: &mut Cx<'_>) {
         match input {
             Input::Start => {
                 cx.set_timer(Timer::Beat, BEAT);
@@ -314,7 +317,7 @@ impl Node for Stream {
 }
 
 impl Stream {
-    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Stream>) {
+    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Cx<'_>) {
         match message {
             Message::Controller { message } => {
                 self.step_controller(Input::Message { from, message }, cx);
@@ -343,7 +346,7 @@ impl Stream {
     }
 
     /// Passes an input to this node's replica of the controller, and acts on its decisions.
-    fn step_controller(&mut self, input: Input<Controller>, cx: &mut Context<'_, Stream>) {
+    fn step_controller(&mut self, input: Input<Controller>, cx: &mut Cx<'_>) {
         let before = self.controller.applied();
         let logs = || {
             let logs = (0..).zip(&self.parts).filter(|(_, part)| part.log.end() > 0);
@@ -381,17 +384,12 @@ impl Stream {
     }
 
     /// Sends a request to the controller. It may get lost; callers retry if necessary.
-    fn send_command(&mut self, command: ControllerCommand, cx: &mut Context<'_, Stream>) {
+    fn send_command(&mut self, command: ControllerCommand, cx: &mut Cx<'_>) {
         self.step_controller(Input::Request { id: RequestId(0), request: command }, cx);
     }
 
     /// Handles a change of a partition's leader or in-sync replicas.
-    fn on_partition_change(
-        &mut self,
-        number: u16,
-        state: PartitionState,
-        cx: &mut Context<'_, Stream>,
-    ) {
+    fn on_partition_change(&mut self, number: u16, state: PartitionState, cx: &mut Cx<'_>) {
         let (leads, keep_producers) = (state.leader == self.id, !self.has(Bug::NoDedup));
         let beats = self.beats;
         let part = &mut self.parts[usize::from(number)];
@@ -419,7 +417,7 @@ impl Stream {
         self.follow(number, is_new, cx);
     }
 
-    fn on_beat(&mut self, cx: &mut Context<'_, Stream>) {
+    fn on_beat(&mut self, cx: &mut Cx<'_>) {
         cx.set_timer(Timer::Beat, BEAT);
         self.beats += 1;
         if self.beats.is_multiple_of(FLUSH_EVERY) && std::mem::take(&mut self.late_sync) {
@@ -444,7 +442,7 @@ impl Stream {
 
     /// As the leader of the controller: replaces dead partition leaders by other replicas, removes
     /// the consumers of dead nodes from the group, and aborts the transactions of dead nodes.
-    fn replace_dead_nodes(&mut self, cx: &mut Context<'_, Stream>) {
+    fn replace_dead_nodes(&mut self, cx: &mut Cx<'_>) {
         if !self.controller.consensus().is_leader() {
             self.controls_since = None;
             return;
@@ -488,7 +486,7 @@ impl Stream {
     }
 
     /// Handles a request from a client of this node.
-    fn serve(&mut self, id: RequestId, request: Request, cx: &mut Context<'_, Stream>) {
+    fn serve(&mut self, id: RequestId, request: Request, cx: &mut Cx<'_>) {
         match request {
             Request::Assign { key, from } => cx.reply(id, Response::Assigned { key, from }),
             Request::Subscribe { .. } => cx.reply(id, Response::Subscribed),
@@ -502,7 +500,7 @@ impl Stream {
     }
 
     /// Forwards a request to the leader of its partition.
-    fn forward(&mut self, recipient: Recipient, request: Request, cx: &mut Context<'_, Stream>) {
+    fn forward(&mut self, recipient: Recipient, request: Request, cx: &mut Cx<'_>) {
         let (Request::Send { key, .. } | Request::Poll { key, .. }) = &request else { return };
         let state = self.part(self.rules.partition(key)).state.as_ref();
         let Some(leader) = state.map(|state| state.leader) else {
@@ -522,7 +520,7 @@ impl Stream {
 
     /// Sends an answer to its recipient on this node, or to the recipient's node. Only the first
     /// answer counts.
-    fn answer(&mut self, to: Recipient, response: Response, cx: &mut Context<'_, Stream>) {
+    fn answer(&mut self, to: Recipient, response: Response, cx: &mut Cx<'_>) {
         match to {
             Recipient::Client(RequestOrigin { node, .. }) | Recipient::Txn { node, .. }
                 if node != self.id =>
@@ -539,7 +537,7 @@ impl Stream {
     }
 
     /// Persists a change of a log, unless a bug puts off the sync.
-    fn persist(&mut self, record: Record, cx: &mut Context<'_, Stream>) {
+    fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
         self.late_sync = self.skips_sync();
         if self.late_sync { cx.append(record) } else { cx.persist(record) }
     }

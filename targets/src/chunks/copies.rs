@@ -10,10 +10,10 @@
 //! journal would stop the whole node, so the option `rot-every` changes records above them.
 
 use super::master::ChunkId;
-use super::{Chunks, Message, Record};
+use super::{Chunks, Cx, Message, Record};
 use crate::api::kv::Session;
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -90,7 +90,7 @@ impl ChunkCopy {
 
 impl Chunks {
     /// Writes a batch to this node's copy. Returns whether the node accepts it.
-    pub(super) fn write(&mut self, batch: &Batch, cx: &mut Context<'_, Chunks>) -> bool {
+    pub(super) fn write(&mut self, batch: &Batch, cx: &mut Cx<'_>) -> bool {
         let (&Batch { chunk, version, from, .. }, rules) = (batch, &self.rules);
         let recorded = self.master.machine().chunks.get(chunk).map_or(0, |known| known.recorded);
         let copy = self.copies.entry(chunk).or_default();
@@ -126,13 +126,7 @@ impl Chunks {
     }
 
     /// Sends a batch to the next node of its chain, or reports its arrival to the primary.
-    pub(super) fn pass_on(
-        &mut self,
-        round: u64,
-        rest: &[NodeId],
-        batch: Batch,
-        cx: &mut Context<'_, Chunks>,
-    ) {
+    pub(super) fn pass_on(&mut self, round: u64, rest: &[NodeId], batch: Batch, cx: &mut Cx<'_>) {
         let Batch { chunk, version, .. } = batch;
         let Some((next, rest)) = rest.split_first() else { return };
         let message = match rest {
@@ -148,7 +142,7 @@ impl Chunks {
         primary: NodeId,
         chunk: ChunkId,
         version: u64,
-        cx: &mut Context<'_, Chunks>,
+        cx: &mut Cx<'_>,
     ) {
         let copy = self.copies.entry(chunk).or_default();
         if version > copy.fence {
@@ -172,7 +166,7 @@ impl Chunks {
         chunk: ChunkId,
         from: usize,
         end: usize,
-        cx: &mut Context<'_, Chunks>,
+        cx: &mut Cx<'_>,
     ) -> Option<Vec<Arc<FileRecord>>> {
         let records: Vec<_> = self.records(chunk).iter().take(end).skip(from).cloned().collect();
         if self.first_damaged(&records).is_some() {
@@ -187,13 +181,13 @@ impl Chunks {
         damaged.filter(|_| !self.rules.has(Bug::NoChecksums))
     }
 
-    pub(super) fn on_delete(&mut self, chunk: ChunkId, below: u64, cx: &mut Context<'_, Chunks>) {
+    pub(super) fn on_delete(&mut self, chunk: ChunkId, below: u64, cx: &mut Cx<'_>) {
         if (1..below).contains(&self.held(chunk)) {
             self.discard(chunk, false, cx);
         }
     }
 
-    fn discard(&mut self, chunk: ChunkId, is_damaged: bool, cx: &mut Context<'_, Chunks>) {
+    fn discard(&mut self, chunk: ChunkId, is_damaged: bool, cx: &mut Cx<'_>) {
         cx.persist(Record::Discard { chunk, version: self.held(chunk), is_damaged });
         self.copies.entry(chunk).or_default().discard();
         self.end_fenced_lease(chunk, cx);

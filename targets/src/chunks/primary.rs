@@ -11,11 +11,11 @@
 
 use super::copies::{Batch, FileRecord};
 use super::master::{Change, Chunk, ChunkId};
-use super::{Chunks, Message};
+use super::{Chunks, Cx, Message};
 use crate::api::kv::Session;
 use crate::api::log::{Request, Response};
 use crate::bugs::Bug;
-use crate::node::{Context, RequestId};
+use crate::node::RequestId;
 use crate::replica::{OPEN_MAX, RequestOrigin};
 use crate::sessions::RequestStatus;
 use serde::{Deserialize, Serialize};
@@ -75,7 +75,7 @@ impl Chunks {
     }
 
     /// Ends and begins leases according to the master's decisions.
-    pub(super) fn update_leases(&mut self, cx: &mut Context<'_, Chunks>) {
+    pub(super) fn update_leases(&mut self, cx: &mut Cx<'_>) {
         for chunk in self.leases.keys().copied().collect::<Vec<_>>() {
             self.end_fenced_lease(chunk, cx);
         }
@@ -90,7 +90,7 @@ impl Chunks {
     }
 
     /// Ends the lease of a chunk if it is no longer granted.
-    pub(super) fn end_fenced_lease(&mut self, chunk: ChunkId, cx: &mut Context<'_, Chunks>) {
+    pub(super) fn end_fenced_lease(&mut self, chunk: ChunkId, cx: &mut Cx<'_>) {
         if self.leases.get(&chunk).is_some_and(|lease| self.granted(chunk) != Some(lease.version))
             && let Some(lease) = self.leases.remove(&chunk)
         {
@@ -102,7 +102,7 @@ impl Chunks {
     }
 
     /// Begins or repeats the step that a lease waits for.
-    pub(super) fn advance(&mut self, chunk: ChunkId, cx: &mut Context<'_, Chunks>) {
+    pub(super) fn advance(&mut self, chunk: ChunkId, cx: &mut Cx<'_>) {
         let Some(lease) = self.leases.get(&chunk) else { return };
         let version = lease.version;
         if self.held(chunk) < version {
@@ -120,7 +120,7 @@ impl Chunks {
     }
 
     /// Adopts the first current copy that arrives, and sends it down the chain.
-    pub(super) fn on_fetched(&mut self, held: u64, batch: &Batch, cx: &mut Context<'_, Chunks>) {
+    pub(super) fn on_fetched(&mut self, held: u64, batch: &Batch, cx: &mut Cx<'_>) {
         let Batch { chunk, version, .. } = *batch;
         if self.leases.get(&chunk).is_some_and(|lease| lease.version == version)
             && self.held(chunk) < version
@@ -131,7 +131,7 @@ impl Chunks {
         }
     }
 
-    fn begin_round(&mut self, chunk: ChunkId, cx: &mut Context<'_, Chunks>) {
+    fn begin_round(&mut self, chunk: ChunkId, cx: &mut Cx<'_>) {
         let Some(lease) = self.leases.get(&chunk) else { return };
         let (version, from) = (lease.version, lease.committed.unwrap_or(0));
         let Some(records) = self.load(chunk, from, usize::MAX, cx) else { return };
@@ -152,7 +152,7 @@ impl Chunks {
         version: u64,
         round: u64,
         length: usize,
-        cx: &mut Context<'_, Chunks>,
+        cx: &mut Cx<'_>,
     ) {
         let Some(lease) = self.leases.get_mut(&chunk).filter(|it| it.version == version) else {
             return;
@@ -190,7 +190,7 @@ impl Chunks {
     }
 
     /// Handles a request from a client of this node.
-    pub(super) fn serve(&mut self, id: RequestId, request: Request, cx: &mut Context<'_, Chunks>) {
+    pub(super) fn serve(&mut self, id: RequestId, request: Request, cx: &mut Cx<'_>) {
         let (file, op) = match request {
             Request::Send { key, value, session } => (key, Op::Append(value, session)),
             Request::Poll { key, from } => (key, Op::Read(from, Vec::new())),
@@ -211,7 +211,7 @@ impl Chunks {
         chunks.get(from as usize / self.rules.chunk_records).or(chunks.last()).copied()
     }
 
-    fn forward(&mut self, call: Call, cx: &mut Context<'_, Chunks>) {
+    fn forward(&mut self, call: Call, cx: &mut Cx<'_>) {
         let Some(chunk) = self.locate(&call) else {
             // A read also creates the file, because only a primary can confirm that it is empty.
             self.changes.push(Change::Create(call.file.clone()));
@@ -221,7 +221,7 @@ impl Chunks {
     }
 
     /// Executes a call as the primary of its chunk.
-    pub(super) fn execute(&mut self, call: Call, cx: &mut Context<'_, Chunks>) {
+    pub(super) fn execute(&mut self, call: Call, cx: &mut Cx<'_>) {
         let Some(chunk) = self.locate(&call) else {
             return self.refuse(&call, "the primary does not know the file yet", cx);
         };
@@ -258,7 +258,7 @@ impl Chunks {
         chunk: ChunkId,
         value: &Value,
         session: Option<Session>,
-        cx: &mut Context<'_, Chunks>,
+        cx: &mut Cx<'_>,
     ) -> Result<u64, Response> {
         let unknown = |why: &str| Err(Response::Error { definite: false, reason: why.to_owned() });
         let (known, records) = (self.chunk(chunk), self.records(chunk));
@@ -282,7 +282,7 @@ impl Chunks {
     }
 
     /// Reads a chunk up to the position `end`, and continues in the next one if necessary.
-    fn read(&mut self, chunk: ChunkId, end: usize, mut call: Call, cx: &mut Context<'_, Chunks>) {
+    fn read(&mut self, chunk: ChunkId, end: usize, mut call: Call, cx: &mut Cx<'_>) {
         let Chunk { first, is_closed, .. } = *self.chunk(chunk);
         let Op::Read(from, found) = &mut call.op else { return };
         let start = from.saturating_sub(first).min(end as u64);
@@ -305,12 +305,12 @@ impl Chunks {
     }
 
     /// Answers a call that had no effect. If an append was forwarded, a duplicate may have one.
-    fn refuse(&mut self, call: &Call, why: &str, cx: &mut Context<'_, Chunks>) {
+    fn refuse(&mut self, call: &Call, why: &str, cx: &mut Cx<'_>) {
         let definite = call.origin.node == self.id || matches!(call.op, Op::Read(..));
         self.answer(call, Response::Error { definite, reason: why.to_owned() }, cx);
     }
 
-    fn answer(&mut self, call: &Call, response: Response, cx: &mut Context<'_, Chunks>) {
+    fn answer(&mut self, call: &Call, response: Response, cx: &mut Cx<'_>) {
         self.send(call.origin.node, Message::Answer { to: call.origin, response }, cx);
     }
 }

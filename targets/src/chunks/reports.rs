@@ -6,9 +6,9 @@
 //! correct, whoever sends it and however late it arrives.
 
 use super::master::{Change, ChunkId, Master};
-use super::{Chunks, Message};
+use super::{Chunks, Cx, Message};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(super) struct Janitor {
 
 impl Chunks {
     /// Sends this node's report if one is due. As the master, also looks for failed nodes.
-    pub(super) fn report(&mut self, cx: &mut Context<'_, Chunks>) {
+    pub(super) fn report(&mut self, cx: &mut Cx<'_>) {
         self.janitor.deposed.take_if(|(since, _)| self.beats > *since + DEPOSED_BEATS);
         if self.is_master() {
             self.watch_nodes(cx);
@@ -67,7 +67,7 @@ impl Chunks {
         }
     }
 
-    fn watch_nodes(&mut self, cx: &mut Context<'_, Chunks>) {
+    fn watch_nodes(&mut self, cx: &mut Cx<'_>) {
         let is_silent = |node: &NodeId| {
             let heard = self.janitor.last_heard.get(node).copied().unwrap_or(0);
             *node != self.id && self.beats - heard > NODE_TIMEOUT
@@ -84,12 +84,7 @@ impl Chunks {
     }
 
     /// As the master, renews the versions that a node refuses, and has its garbage deleted.
-    pub(super) fn on_report(
-        &mut self,
-        from: NodeId,
-        copies: &[ReportedCopy],
-        cx: &mut Context<'_, Chunks>,
-    ) {
+    pub(super) fn on_report(&mut self, from: NodeId, copies: &[ReportedCopy], cx: &mut Cx<'_>) {
         for &ReportedCopy { chunk, version, fence, length } in copies {
             if let Some((_, old)) = &self.janitor.deposed
                 && old.chunks.get(chunk).is_some_and(|known| !known.chain.contains(&from))

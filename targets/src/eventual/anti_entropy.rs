@@ -6,19 +6,19 @@
 //! handled with the current data and without any memory of earlier ones, so lost, late and
 //! duplicate messages do no harm.
 
-use super::Eventual;
 use super::cell::Cell;
 use super::merkle::{Tree, WIDTH, leaf_of};
 use super::message::{Key, Message, Timer};
+use super::{Cx, Eventual};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 use std::collections::BTreeMap;
 
 /// The maximum number of cells in one message; the rest follows in the next comparison.
 const CELLS_MAX: usize = 256;
 
 impl Eventual {
-    pub(super) fn on_anti_entropy_due(&mut self, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn on_anti_entropy_due(&mut self, cx: &mut Cx<'_>) {
         if !self.config.has(Bug::NoReadRepairNoAntiEntropy)
             && let Some(peer) = self.random_peer(cx)
         {
@@ -37,7 +37,7 @@ impl Eventual {
         from: NodeId,
         branch: Option<u8>,
         hashes: &[u64],
-        cx: &mut Context<'_, Eventual>,
+        cx: &mut Cx<'_>,
     ) {
         let tree = self.tree(from);
         let mine = tree.below(branch);
@@ -76,7 +76,7 @@ impl Eventual {
         from: NodeId,
         leaf: u8,
         entries: &[(Key, u64)],
-        cx: &mut Context<'_, Eventual>,
+        cx: &mut Cx<'_>,
     ) {
         let theirs: BTreeMap<&Key, u64> = entries.iter().map(|(key, hash)| (key, *hash)).collect();
         let mine: BTreeMap<Key, u64> = self.leaf(from, leaf).collect();
@@ -92,7 +92,7 @@ impl Eventual {
         from: NodeId,
         cells: Vec<(Key, Cell)>,
         wanted: Vec<Key>,
-        cx: &mut Context<'_, Eventual>,
+        cx: &mut Cx<'_>,
     ) {
         let mut changed = false;
         for (key, cell) in cells {
@@ -104,13 +104,7 @@ impl Eventual {
         self.send_cells(from, wanted, Vec::new(), cx);
     }
 
-    fn send_cells(
-        &mut self,
-        to: NodeId,
-        keys: Vec<Key>,
-        wanted: Vec<Key>,
-        cx: &mut Context<'_, Eventual>,
-    ) {
+    fn send_cells(&mut self, to: NodeId, keys: Vec<Key>, wanted: Vec<Key>, cx: &mut Cx<'_>) {
         let cell = |key: Key| Some((key.clone(), self.store.get(&key)?.clone()));
         let cells: Vec<(Key, Cell)> = keys.into_iter().filter_map(cell).take(CELLS_MAX).collect();
         if !cells.is_empty() || !wanted.is_empty() {

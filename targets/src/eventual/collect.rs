@@ -9,10 +9,10 @@
 //! however old the tombstones are. So the homes purge them only when all nodes have confirmed the
 //! same cell for a minute. A key keeps its tombstones while it is busy, or messages get lost.
 
-use super::Eventual;
 use super::message::{Key, Message, Record, Timer};
+use super::{Cx, Eventual};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ pub(super) struct PurgeCheck {
 }
 
 impl Eventual {
-    pub(super) fn on_sweep(&mut self, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn on_sweep(&mut self, cx: &mut Cx<'_>) {
         self.rearm(Timer::Sweep, cx);
         // Checks that are still pending are repeated.
         let mut earlier = std::mem::take(&mut self.collecting);
@@ -63,13 +63,7 @@ impl Eventual {
         }
     }
 
-    pub(super) fn on_collect(
-        &mut self,
-        from: NodeId,
-        key: Key,
-        hash: u64,
-        cx: &mut Context<'_, Eventual>,
-    ) {
+    pub(super) fn on_collect(&mut self, from: NodeId, key: Key, hash: u64, cx: &mut Cx<'_>) {
         let differs = self.homes(&key).contains(&self.config.id) && self.store.digest(&key) != hash;
         let has_hint = self.hints.values().any(|hints| hints.contains_key(&key));
         if !differs && !has_hint && !self.coordinates(&key) {
@@ -77,13 +71,7 @@ impl Eventual {
         }
     }
 
-    pub(super) fn on_same(
-        &mut self,
-        from: NodeId,
-        key: &Key,
-        hash: u64,
-        cx: &mut Context<'_, Eventual>,
-    ) {
+    pub(super) fn on_same(&mut self, from: NodeId, key: &Key, hash: u64, cx: &mut Cx<'_>) {
         let Some(check) = self.collecting.get_mut(key).filter(|check| check.hash == hash) else {
             return;
         };
@@ -100,7 +88,7 @@ impl Eventual {
         }
     }
 
-    pub(super) fn purge(&mut self, key: Key, before: u64, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn purge(&mut self, key: Key, before: u64, cx: &mut Cx<'_>) {
         self.change(Record::Purged { key, before }, cx);
         self.record_state("a tombstone was purged");
     }
@@ -110,6 +98,7 @@ impl Eventual {
 mod tests {
     use super::super::{Cell, Kind, clock::Stamp, lww::Lww, token::Token};
     use super::*;
+    use crate::node::Context;
     use crate::node::{Config, Node, Time};
     use crate::seed::Seed;
 

@@ -12,11 +12,11 @@ use super::clock::Stamp;
 use super::message::{Key, Kind, Message, OperationId, Record, Timer};
 use super::token::Token;
 use super::update::{self, Plan, UpdateContext};
-use super::{Eventual, OPERATIONS_MAX};
+use super::{Cx, Eventual, OPERATIONS_MAX};
 use crate::api::kv::Session;
 use crate::api::store::{Op, Request, Response};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId, RequestId};
+use crate::node::{NodeId, RequestId};
 use crate::sessions::RequestStatus;
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
@@ -77,12 +77,7 @@ fn definite(reason: impl Into<String>) -> Response {
 }
 
 impl Eventual {
-    pub(super) fn on_request(
-        &mut self,
-        id: RequestId,
-        request: Request,
-        cx: &mut Context<'_, Eventual>,
-    ) {
+    pub(super) fn on_request(&mut self, id: RequestId, request: Request, cx: &mut Cx<'_>) {
         match self.plan(id, request) {
             Ok((operation, Plan::Update)) => self.begin_write(operation, None, cx),
             Ok((operation, _)) => self.begin_read(operation, cx),
@@ -135,7 +130,7 @@ impl Eventual {
         &mut self,
         operation: &Operation,
         found: Option<&Cell>,
-        cx: &mut Context<'_, Eventual>,
+        cx: &mut Cx<'_>,
     ) -> Result<Cell, Response> {
         if let Some(session) = operation.session {
             match self.status_of(&operation.op, session) {
@@ -164,7 +159,7 @@ impl Eventual {
     }
 
     /// Returns a timestamp above everything that a session has seen.
-    fn stamp_above(&mut self, token: Option<&Token>, cx: &Context<'_, Eventual>) -> Stamp {
+    fn stamp_above(&mut self, token: Option<&Token>, cx: &Cx<'_>) -> Stamp {
         // The bug: the clock's reading is used as it is.
         if self.config.has(Bug::ClockSkewLww) {
             return Stamp { time: self.now(cx).0, node: self.config.id.0 };
@@ -186,14 +181,14 @@ impl Eventual {
     }
 
     /// Starts the timers of the next operation, and returns its id.
-    fn begin(&mut self, cx: &mut Context<'_, Eventual>) -> OperationId {
+    fn begin(&mut self, cx: &mut Cx<'_>) -> OperationId {
         let id = self.next_id();
         self.rearm(Timer::SlowReplicas(id.number), cx);
         self.rearm(Timer::Deadline(id.number), cx);
         id
     }
 
-    fn begin_read(&mut self, operation: Operation, cx: &mut Context<'_, Eventual>) {
+    fn begin_read(&mut self, operation: Operation, cx: &mut Cx<'_>) {
         let id = self.begin(cx);
         let mut nodes = self.ring.walk(&operation.key);
         nodes.retain(|node| self.options.sloppy && self.detector.is_alive(*node));
@@ -206,13 +201,7 @@ impl Eventual {
     }
 
     /// Sends a read to these nodes, and waits for their replies.
-    fn ask(
-        &mut self,
-        id: OperationId,
-        mut read: OpenRead,
-        nodes: Vec<NodeId>,
-        cx: &mut Context<'_, Eventual>,
-    ) {
+    fn ask(&mut self, id: OperationId, mut read: OpenRead, nodes: Vec<NodeId>, cx: &mut Cx<'_>) {
         for node in nodes {
             read.asked.insert(node);
             self.send(node, Message::Get { id, key: read.operation.key.clone() }, cx);
@@ -225,7 +214,7 @@ impl Eventual {
         from: NodeId,
         id: OperationId,
         cell: Option<Cell>,
-        cx: &mut Context<'_, Eventual>,
+        cx: &mut Cx<'_>,
     ) {
         let Some(mut read) = self.reads.remove(&id) else { return };
         if let Some(cell) = &cell {
@@ -267,7 +256,7 @@ impl Eventual {
     }
 
     /// Ends a read that is answered, and repairs outdated homes.
-    fn end_read(&mut self, id: OperationId, read: &OpenRead, cx: &mut Context<'_, Eventual>) {
+    fn end_read(&mut self, id: OperationId, read: &OpenRead, cx: &mut Cx<'_>) {
         cancel_timers(id, cx);
         let Some(merged) = Cell::merged(read.replies.values().flatten()) else { return };
         if self.config.has(Bug::NoReadRepairNoAntiEntropy) {
@@ -284,12 +273,7 @@ impl Eventual {
     }
 
     /// Sends the update of an operation to the homes. `found` is the result of its read, if any.
-    fn begin_write(
-        &mut self,
-        operation: Operation,
-        found: Option<&Cell>,
-        cx: &mut Context<'_, Eventual>,
-    ) {
+    fn begin_write(&mut self, operation: Operation, found: Option<&Cell>, cx: &mut Cx<'_>) {
         let cell = match self.create_update(&operation, found, cx) {
             Ok(cell) => cell,
             Err(response) => return cx.reply(operation.id, response),
@@ -309,13 +293,7 @@ impl Eventual {
 
     /// Sends a write to the next live node of the ring instead of a home, or to the home itself
     /// if there is no such node.
-    fn stand_in(
-        &mut self,
-        id: OperationId,
-        write: &mut OpenWrite,
-        home: NodeId,
-        cx: &mut Context<'_, Eventual>,
-    ) {
+    fn stand_in(&mut self, id: OperationId, write: &mut OpenWrite, home: NodeId, cx: &mut Cx<'_>) {
         let others = self.ring.walk(&write.operation.key).split_off(self.options.replicas);
         let free =
             |node: &NodeId| !write.stand_ins.contains_key(node) && self.detector.is_alive(*node);
@@ -327,7 +305,7 @@ impl Eventual {
         self.send(node, write.put(id, Some(home)), cx);
     }
 
-    pub(super) fn on_ack(&mut self, from: NodeId, id: OperationId, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn on_ack(&mut self, from: NodeId, id: OperationId, cx: &mut Cx<'_>) {
         let Entry::Occupied(mut entry) = self.writes.entry(id) else {
             return self.on_handed_off(from, id, cx);
         };
@@ -347,7 +325,7 @@ impl Eventual {
     }
 
     /// Asks further nodes because replicas are slow.
-    pub(super) fn on_slow_replicas(&mut self, number: u64, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn on_slow_replicas(&mut self, number: u64, cx: &mut Cx<'_>) {
         let id = OperationId { boot: self.boots, number };
         if let Some(read) = self.reads.remove(&id) {
             if read.answered {
@@ -369,7 +347,7 @@ impl Eventual {
         }
     }
 
-    pub(super) fn on_deadline(&mut self, number: u64, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn on_deadline(&mut self, number: u64, cx: &mut Cx<'_>) {
         let id = OperationId { boot: self.boots, number };
         cancel_timers(id, cx);
         if let Some(read) = self.reads.remove(&id).filter(|read| !read.answered) {
@@ -397,7 +375,7 @@ impl Eventual {
     }
 }
 
-fn cancel_timers(id: OperationId, cx: &mut Context<'_, Eventual>) {
+fn cancel_timers(id: OperationId, cx: &mut Cx<'_>) {
     cx.cancel_timer(Timer::SlowReplicas(id.number));
     cx.cancel_timer(Timer::Deadline(id.number));
 }

@@ -6,9 +6,9 @@
 //! others stand in for it. A suspicion is local, may be wrong, and costs only a detour. Time is
 //! measured in the node's own rounds of gossip, not by the clock, which may jump.
 
-use super::Eventual;
 use super::message::{Beat, Message, Timer};
-use crate::node::{Config, Context, NodeId};
+use super::{Cx, Eventual};
+use crate::node::{Config, NodeId};
 use rand::RngExt;
 use std::collections::BTreeMap;
 
@@ -49,12 +49,12 @@ impl Detector {
 
 impl Eventual {
     /// Returns a random other node; `None` if there is none.
-    pub(super) fn random_peer(&self, cx: &mut Context<'_, Eventual>) -> Option<NodeId> {
+    pub(super) fn random_peer(&self, cx: &mut Cx<'_>) -> Option<NodeId> {
         let peers: Vec<NodeId> = self.config.peers().collect();
         (!peers.is_empty()).then(|| peers[cx.rng().random_range(0..peers.len())])
     }
 
-    pub(super) fn on_gossip_due(&mut self, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn on_gossip_due(&mut self, cx: &mut Cx<'_>) {
         self.detector.beat(self.boots);
         if let Some(peer) = self.random_peer(cx) {
             let beats =

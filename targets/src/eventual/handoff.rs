@@ -2,9 +2,9 @@
 //!
 //! A hint is sent to its home again and again, and deleted once the home has it on disk.
 
-use super::Eventual;
 use super::message::{Key, Message, OperationId, Record, Timer};
-use crate::node::{Context, NodeId};
+use super::{Cx, Eventual};
+use crate::node::NodeId;
 use std::time::Duration;
 
 /// The number of hints that are sent at once. A larger backlog sends an eighth of its hints, so
@@ -26,7 +26,7 @@ pub(super) struct SentHint {
 }
 
 impl Eventual {
-    pub(super) fn on_handoff_due(&mut self, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn on_handoff_due(&mut self, cx: &mut Cx<'_>) {
         // Unacknowledged hints are sent again, but a late acknowledgement still counts: a round
         // trip may take longer than the interval.
         let batch = BATCH_MIN.max(self.hints() / 8);
@@ -51,12 +51,7 @@ impl Eventual {
     }
 
     /// Handles an acknowledgement, if it is for a hint.
-    pub(super) fn on_handed_off(
-        &mut self,
-        from: NodeId,
-        id: OperationId,
-        cx: &mut Context<'_, Eventual>,
-    ) {
+    pub(super) fn on_handed_off(&mut self, from: NodeId, id: OperationId, cx: &mut Cx<'_>) {
         let Some(SentHint { home, key, digest }) = self.sent_hints.remove(&id) else { return };
         let stored = self.hints.get(&home).and_then(|hints| hints.get(&key));
         if from == home && stored.is_some_and(|cell| cell.digest() == digest) {

@@ -6,9 +6,9 @@
 
 use super::cell::Cell;
 use super::message::{Key, Record};
-use super::{Eventual, Options, Resolve, Ring, gossip, store::Store};
+use super::{Cx, Eventual, Options, Resolve, Ring, gossip, store::Store};
 use crate::bugs::Bug;
-use crate::node::{Config, Context};
+use crate::node::Config;
 use crate::sessions::Sessions;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -88,19 +88,19 @@ impl Eventual {
     }
 
     /// Makes a change in memory and on disk.
-    pub(super) fn change(&mut self, record: Record, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn change(&mut self, record: Record, cx: &mut Cx<'_>) {
         self.replay(record.clone());
         self.persist(record, cx);
     }
 
     /// Persists a record, and counts it towards the next compaction.
-    pub(super) fn persist(&mut self, record: Record, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
         cx.persist(record);
         self.records += 1;
     }
 
     /// Rewrites the journal as the current state if enough records were added.
-    pub(super) fn compact_if_due(&mut self, cx: &mut Context<'_, Eventual>) {
+    pub(super) fn compact_if_due(&mut self, cx: &mut Cx<'_>) {
         if self.records < self.options.compact_every {
             return;
         }

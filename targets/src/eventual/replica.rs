@@ -3,11 +3,11 @@
 //! A replica merges every update, in any order and any number of times, and refuses none.
 //! Whatever it returns or acknowledges is on its disk.
 
-use super::Eventual;
 use super::cell::Cell;
 use super::message::{Key, Message, OperationId, Record};
+use super::{Cx, Eventual};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 
 impl Eventual {
     /// Returns everything that this node stores under a key, including hints.
@@ -23,7 +23,7 @@ impl Eventual {
         key: Key,
         cell: Cell,
         hint: Option<NodeId>,
-        cx: &mut Context<'_, Eventual>,
+        cx: &mut Cx<'_>,
     ) {
         match hint {
             Some(home) if home != self.config.id => self.store_hint(home, key, cell, cx),
@@ -35,12 +35,7 @@ impl Eventual {
     }
 
     /// Merges an update and writes it to disk if it is new; returns whether it was.
-    pub(super) fn merge_update(
-        &mut self,
-        key: Key,
-        cell: &Cell,
-        cx: &mut Context<'_, Eventual>,
-    ) -> bool {
+    pub(super) fn merge_update(&mut self, key: Key, cell: &Cell, cx: &mut Cx<'_>) -> bool {
         self.clock.observe(cell.latest());
         let (ring, replicas) = (&self.ring, self.options.replicas);
         let homes = || ring.walk(&key).into_iter().take(replicas).collect();
@@ -52,13 +47,7 @@ impl Eventual {
     }
 
     /// Stores a hint for an unavailable home, in memory and on disk.
-    pub(super) fn store_hint(
-        &mut self,
-        home: NodeId,
-        key: Key,
-        cell: Cell,
-        cx: &mut Context<'_, Eventual>,
-    ) {
+    pub(super) fn store_hint(&mut self, home: NodeId, key: Key, cell: Cell, cx: &mut Cx<'_>) {
         // The bug: the hint is accepted and not stored.
         if self.config.has(Bug::DropHints) {
             return self.clock.observe(cell.latest());

@@ -19,9 +19,9 @@
 use super::book::OrderEvent;
 use super::message::{Event, EventKind, Message, Token};
 use super::stage::{Outcome, Step};
-use super::{ORCHESTRATORS, SHIPPING, SagaOrders};
+use super::{Cx, ORCHESTRATORS, SHIPPING};
 use crate::api::orders::Order;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 use std::sync::Arc;
 
 /// The reaction to an event.
@@ -51,7 +51,7 @@ pub(super) fn reaction(kind: EventKind) -> Reaction {
 }
 
 /// Sends an event to the service that reacts to it. Only the orders service has a token.
-pub(super) fn deliver(event: &Event, token: Option<Token>, cx: &mut Context<'_, SagaOrders>) {
+pub(super) fn deliver(event: &Event, token: Option<Token>, cx: &mut Cx<'_>) {
     let receivers: &[NodeId] = match reaction(event.kind) {
         Reaction::Step(step) => &[step.service()],
         Reaction::RefuseShipment => &[SHIPPING],

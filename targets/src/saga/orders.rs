@@ -9,7 +9,7 @@ use super::choreography::deliver;
 use super::message::{Event, EventKind, Message, Timer, Token};
 use super::options::Style;
 use super::stage::{Outcome, Stage, Step};
-use super::{LOG, ORCHESTRATORS, SagaOrders};
+use super::{Cx, LOG, ORCHESTRATORS, SagaOrders};
 use crate::api::orders::Response;
 use crate::bugs::Bug;
 use crate::node::{Config, Context, Input, Node, NodeId, RequestId};
@@ -50,7 +50,7 @@ impl Orders {
         self.log.machine()
     }
 
-    pub(super) fn step(&mut self, input: Input<SagaOrders>, cx: &mut Context<'_, SagaOrders>) {
+    pub(super) fn step(&mut self, input: Input<SagaOrders>, cx: &mut Cx<'_>) {
         match input {
             Input::Start => {
                 self.step_log(Input::Start, cx);
@@ -71,7 +71,7 @@ impl Orders {
         }
     }
 
-    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, SagaOrders>) {
+    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Cx<'_>) {
         match message {
             Message::Log(message) => self.step_log(Input::Message { from, message }, cx),
             Message::Fenced { token } => {
@@ -93,7 +93,7 @@ impl Orders {
     }
 
     /// Handles an event that reports the end of an order (choreography only).
-    fn on_event(&mut self, from: NodeId, event: Event, cx: &mut Context<'_, SagaOrders>) {
+    fn on_event(&mut self, from: NodeId, event: Event, cx: &mut Cx<'_>) {
         let (order, kind) = (event.order.id.clone(), event.kind);
         if self.stage(&order).is_some_and(Stage::is_end) {
             return cx.send(from, Message::Ack { order, kind });
@@ -104,11 +104,11 @@ impl Orders {
         self.propose(Command::Ended(order, outcome), cx);
     }
 
-    fn step_log(&mut self, input: Input<SagaLog>, cx: &mut Context<'_, SagaOrders>) {
+    fn step_log(&mut self, input: Input<SagaLog>, cx: &mut Cx<'_>) {
         self.with_log(|log, cx| log.step(input, cx), cx);
     }
 
-    fn propose(&mut self, command: Command, cx: &mut Context<'_, SagaOrders>) {
+    fn propose(&mut self, command: Command, cx: &mut Cx<'_>) {
         self.with_log(|log, cx| log.propose((command, cx.now()), cx), cx);
     }
 
@@ -116,7 +116,7 @@ impl Orders {
     fn with_log(
         &mut self,
         call: impl FnOnce(&mut SagaLog, &mut Context<'_, SagaLog>),
-        cx: &mut Context<'_, SagaOrders>,
+        cx: &mut Cx<'_>,
     ) {
         for (id, reply) in LOG.run(cx, Vec::new, |cx| call(&mut self.log, cx)) {
             match reply {
@@ -146,7 +146,7 @@ impl Orders {
     }
 
     /// Reacts to the new stage of an order.
-    fn on_move(&mut self, order: String, cx: &mut Context<'_, SagaOrders>) {
+    fn on_move(&mut self, order: String, cx: &mut Cx<'_>) {
         self.attempts.remove(&order);
         if self.book().open().contains(&order) {
             return self.advance(order, cx);
@@ -163,7 +163,7 @@ impl Orders {
     }
 
     /// Answers the clients of an order, because it has ended or they have waited long enough.
-    fn answer_waiting(&mut self, order: &str, cx: &mut Context<'_, SagaOrders>) {
+    fn answer_waiting(&mut self, order: &str, cx: &mut Cx<'_>) {
         cx.cancel_timer(Timer::WaitTimeout(order.to_owned()));
         for (id, found) in self.waiting.remove(order).unwrap_or_default() {
             // This node may lag behind the leader that has answered the request.
@@ -173,7 +173,7 @@ impl Orders {
     }
 
     /// As a new leader, continues every saga that is not completed.
-    fn resume(&mut self, cx: &mut Context<'_, SagaOrders>) {
+    fn resume(&mut self, cx: &mut Cx<'_>) {
         self.attempts.clear();
         for order in self.book().open().clone() {
             let is_undoing = self.stage(&order).is_some_and(Stage::is_undoing);
@@ -186,7 +186,7 @@ impl Orders {
     }
 
     /// As the leader, sends the messages whose answers an order waits for, and schedules a retry.
-    fn advance(&mut self, id: String, cx: &mut Context<'_, SagaOrders>) {
+    fn advance(&mut self, id: String, cx: &mut Cx<'_>) {
         let (Some(token), Some(saga)) = (self.token, self.book().get(&id)) else { return };
         if let Some(step) = saga.stage.step() {
             let order = Arc::clone(&saga.order);
@@ -203,7 +203,7 @@ impl Orders {
         *attempts += 1;
     }
 
-    fn on_retry(&mut self, order: String, cx: &mut Context<'_, SagaOrders>) {
+    fn on_retry(&mut self, order: String, cx: &mut Cx<'_>) {
         if self.config.has(Bug::CompensateUnknown)
             && self.stage(&order) == Some(Stage::Charging)
             && self.attempts.get(&order) >= Some(&CHARGE_ATTEMPTS)

@@ -10,10 +10,10 @@ use super::ledger::{Entry, Ledger, Rules};
 use super::message::{Event, EventKind, Message, Record, Timer, Token};
 use super::options::{Options, Style};
 use super::stage::{Outcome, Step};
-use super::{INVENTORY, LOG, PAYMENTS, SagaOrders};
+use super::{Cx, INVENTORY, LOG, PAYMENTS, SagaOrders};
 use crate::api::orders::{Order, Request, Response};
 use crate::bugs::Bug;
-use crate::node::{Config, Context, Input, Node, NodeId, RequestId, Status};
+use crate::node::{Config, Input, Node, NodeId, RequestId, Status};
 use crate::paxos::GroupTimer;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -105,7 +105,7 @@ impl Service {
         Ok(())
     }
 
-    pub(super) fn step(&mut self, input: Input<SagaOrders>, cx: &mut Context<'_, SagaOrders>) {
+    pub(super) fn step(&mut self, input: Input<SagaOrders>, cx: &mut Cx<'_>) {
         match input {
             Input::Start => {
                 // A crash may have left records that are not synced.
@@ -120,7 +120,7 @@ impl Service {
     }
 
     /// Passes an input to the saga log, on which this node only votes.
-    fn step_log(&mut self, input: Input<SagaLog>, cx: &mut Context<'_, SagaOrders>) {
+    fn step_log(&mut self, input: Input<SagaLog>, cx: &mut Cx<'_>) {
         let Some(log) = &mut self.log else { return };
         let own_records = || {
             let entries = self.ledger.entries().to_vec();
@@ -133,7 +133,7 @@ impl Service {
         LOG.run(cx, own_records, |cx| log.step(input, cx));
     }
 
-    fn on_request(&mut self, id: RequestId, request: &Request, cx: &mut Context<'_, SagaOrders>) {
+    fn on_request(&mut self, id: RequestId, request: &Request, cx: &mut Cx<'_>) {
         let amount = |name: &str| {
             let account = self.ledger.account(name);
             Response::Amount { amount: account.amount, version: account.version }
@@ -152,7 +152,7 @@ impl Service {
         cx.reply(id, response);
     }
 
-    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, SagaOrders>) {
+    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Cx<'_>) {
         match message {
             Message::Log(message) => self.step_log(Input::Message { from, message }, cx),
             Message::ExecuteStep { token, step, order } => {
@@ -178,12 +178,7 @@ impl Service {
     }
 
     /// Checks whether the holder of this token may still make requests.
-    fn accepts_token(
-        &mut self,
-        from: NodeId,
-        token: Token,
-        cx: &mut Context<'_, SagaOrders>,
-    ) -> bool {
+    fn accepts_token(&mut self, from: NodeId, token: Token, cx: &mut Cx<'_>) -> bool {
         if token < self.fence && !self.config.has(Bug::NoFencing) {
             cx.send(from, Message::Fenced { token: self.fence });
             return false;
@@ -196,13 +191,7 @@ impl Service {
     }
 
     /// Executes a step, unless it was already decided, and reports the outcome.
-    fn execute(
-        &mut self,
-        from: Option<NodeId>,
-        order: &Arc<Order>,
-        step: Step,
-        cx: &mut Context<'_, SagaOrders>,
-    ) {
+    fn execute(&mut self, from: Option<NodeId>, order: &Arc<Order>, step: Step, cx: &mut Cx<'_>) {
         if let Some(outcome) = self.ledger.decided_outcome(&order.id, step) {
             return send_outcome(from, &order.id, step, outcome, cx);
         }
@@ -225,7 +214,7 @@ impl Service {
         order: &Arc<Order>,
         step: Step,
         outcome: Outcome,
-        cx: &mut Context<'_, SagaOrders>,
+        cx: &mut Cx<'_>,
     ) {
         let entries = self.ledger.entries_for(order, step, outcome.clone(), cx.now());
         for entry in &entries {
@@ -244,7 +233,7 @@ impl Service {
     }
 
     /// Reacts to an event, and acknowledges it once the reaction is on disk.
-    fn react(&mut self, from: NodeId, event: &Event, cx: &mut Context<'_, SagaOrders>) {
+    fn react(&mut self, from: NodeId, event: &Event, cx: &mut Cx<'_>) {
         match choreography::reaction(event.kind) {
             Reaction::EndOrder => return,
             Reaction::RefuseShipment => {
@@ -261,7 +250,7 @@ impl Service {
     }
 
     /// Writes entries and events as one record, sends the events, and adds them to the outbox.
-    fn emit(&mut self, entries: Vec<Entry>, events: Vec<Event>, cx: &mut Context<'_, SagaOrders>) {
+    fn emit(&mut self, entries: Vec<Entry>, events: Vec<Event>, cx: &mut Cx<'_>) {
         cx.persist(Record::Decided { entries, events: events.clone() });
         for event in events {
             deliver(&event, None, cx);
@@ -274,7 +263,7 @@ impl Service {
     }
 
     /// Sends all unacknowledged events again.
-    fn relay(&mut self, cx: &mut Context<'_, SagaOrders>) {
+    fn relay(&mut self, cx: &mut Cx<'_>) {
         self.outbox.values().take(RELAY_MAX).for_each(|event| deliver(event, None, cx));
         self.relaying = !self.outbox.is_empty();
         if self.relaying {
@@ -282,7 +271,7 @@ impl Service {
         }
     }
 
-    fn on_timer(&mut self, timer: Timer, cx: &mut Context<'_, SagaOrders>) {
+    fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_>) {
         match timer {
             Timer::Relay => self.relay(cx),
             Timer::TakeStock(order) => {
@@ -324,13 +313,7 @@ fn keyed(event: Event) -> ((String, EventKind), Event) {
     ((event.order.id.clone(), event.kind), event)
 }
 
-fn send_outcome(
-    to: Option<NodeId>,
-    order: &str,
-    step: Step,
-    outcome: Outcome,
-    cx: &mut Context<'_, SagaOrders>,
-) {
+fn send_outcome(to: Option<NodeId>, order: &str, step: Step, outcome: Outcome, cx: &mut Cx<'_>) {
     if let Some(to) = to {
         cx.send(to, Message::StepResult { order: order.to_owned(), step, outcome });
     }

@@ -24,10 +24,10 @@ use super::consensus::{LeaderState, VoteConsensus};
 use super::id::TxnId;
 use super::message::{Message, Record, Votes};
 use super::outcomes::TxnState;
-use super::{Protocol, Shards};
+use super::{Cx, Protocol, Shards};
 use crate::api::kv::Session;
 use crate::api::txn::Response;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 use crate::paxos::{Ballot, Proposal};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -49,7 +49,7 @@ impl Shards {
         txn: TxnId,
         participants: BTreeSet<NodeId>,
         session: Option<Session>,
-        cx: &mut Context<'_, Shards>,
+        cx: &mut Cx<'_>,
     ) {
         let consensus =
             self.undecided.entry(txn).or_insert_with(|| VoteConsensus::new(participants));
@@ -65,7 +65,7 @@ impl Shards {
         ballot: Ballot,
         participants: &BTreeSet<NodeId>,
         votes: &[(NodeId, bool)],
-        cx: &mut Context<'_, Shards>,
+        cx: &mut Cx<'_>,
     ) {
         let acceptors = self.acceptors(txn, participants);
         let (participants, votes) = (participants.clone(), votes.to_vec());
@@ -79,7 +79,7 @@ impl Shards {
         ballot: Ballot,
         participants: BTreeSet<NodeId>,
         mut votes: Votes,
-        cx: &mut Context<'_, Shards>,
+        cx: &mut Cx<'_>,
     ) {
         let leader = if ballot == Ballot::default() { txn.coordinator } else { ballot.node };
         let Some(consensus) = self.consensus_unless_ended(leader, txn, participants, cx) else {
@@ -100,7 +100,7 @@ impl Shards {
         txn: TxnId,
         ballot: Ballot,
         votes: Votes,
-        cx: &mut Context<'_, Shards>,
+        cx: &mut Cx<'_>,
     ) {
         let Some(leadership) = self.led_ballot(txn, ballot) else { return };
         for (who, vote) in votes {
@@ -111,7 +111,7 @@ impl Shards {
     }
 
     /// Phase 1a: starts a ballot for a transaction whose outcome is overdue.
-    fn start_ballot(&mut self, txn: TxnId, cx: &mut Context<'_, Shards>) {
+    fn start_ballot(&mut self, txn: TxnId, cx: &mut Cx<'_>) {
         let Some(consensus) = self.undecided.get_mut(&txn) else { return };
         let round = consensus.acceptor.promised().round + 1;
         let ballot = Ballot { round, node: self.config.id };
@@ -127,7 +127,7 @@ impl Shards {
         txn: TxnId,
         ballot: Ballot,
         participants: BTreeSet<NodeId>,
-        cx: &mut Context<'_, Shards>,
+        cx: &mut Cx<'_>,
     ) {
         let Some(consensus) = self.consensus_unless_ended(ballot.node, txn, participants, cx)
         else {
@@ -148,7 +148,7 @@ impl Shards {
         txn: TxnId,
         ballot: Ballot,
         accepted: Vec<(NodeId, Ballot, bool)>,
-        cx: &mut Context<'_, Shards>,
+        cx: &mut Cx<'_>,
     ) {
         let Some(leadership) = self.led_ballot(txn, ballot) else { return };
         leadership.promises.insert(from);
@@ -162,7 +162,7 @@ impl Shards {
 
     /// Takes the next step of a ballot that this node leads, if enough nodes have answered.
     /// `late` means that the timeout for missing answers has passed.
-    pub(super) fn advance_ballot(&mut self, txn: TxnId, late: bool, cx: &mut Context<'_, Shards>) {
+    pub(super) fn advance_ballot(&mut self, txn: TxnId, late: bool, cx: &mut Cx<'_>) {
         let Some(consensus) = self.undecided.get(&txn) else { return };
         let Some(leadership) = &consensus.leadership else { return };
         let is_quorum = |nodes: &BTreeSet<NodeId>| {
@@ -195,7 +195,7 @@ impl Shards {
     }
 
     /// Ends a transaction with this outcome; the coordinator also answers its client.
-    pub(super) fn conclude(&mut self, txn: TxnId, commit: bool, cx: &mut Context<'_, Shards>) {
+    pub(super) fn conclude(&mut self, txn: TxnId, commit: bool, cx: &mut Cx<'_>) {
         let Some(consensus) = self.undecided.get_mut(&txn) else { return };
         consensus.leadership = None;
         let participants = consensus.participants.clone();
@@ -212,7 +212,7 @@ impl Shards {
     }
 
     /// Continues without the nodes that do not answer, and starts ballots for idle transactions.
-    pub(super) fn sweep_undecided(&mut self, cx: &mut Context<'_, Shards>) {
+    pub(super) fn sweep_undecided(&mut self, cx: &mut Cx<'_>) {
         let backoff_max = match self.protocol {
             Protocol::Paxos => PATIENCE_MAX.as_nanos().div_ceil(self.sweep.as_nanos()) as u32,
             _ => 1,
@@ -272,7 +272,7 @@ impl Shards {
         requester: NodeId,
         txn: TxnId,
         participants: BTreeSet<NodeId>,
-        cx: &mut Context<'_, Shards>,
+        cx: &mut Cx<'_>,
     ) -> Option<&mut VoteConsensus> {
         match self.state_of(txn) {
             TxnState::Open => {

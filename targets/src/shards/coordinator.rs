@@ -7,11 +7,11 @@
 
 use super::id::TxnId;
 use super::message::{Message, Part, Record, Vote, Votes};
-use super::{Protocol, Shards};
+use super::{Cx, Protocol, Shards};
 use crate::api::kv::Session;
 use crate::api::txn::{Kind, MicroOp, Op, Request, Response};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId, RequestId};
+use crate::node::{NodeId, RequestId};
 use crate::paxos::Ballot;
 use crate::seed::hash;
 use serde_json::Value;
@@ -81,7 +81,7 @@ impl Coordinator {
 
 impl Shards {
     /// Handles a request from a client of this node.
-    pub(super) fn serve(&mut self, id: RequestId, request: Request, cx: &mut Context<'_, Shards>) {
+    pub(super) fn serve(&mut self, id: RequestId, request: Request, cx: &mut Cx<'_>) {
         let Request { op: Op::Txn { ops, .. }, session } = request else {
             return cx.reply(id, refused("a transaction must be sent in a single request"));
         };
@@ -112,7 +112,7 @@ impl Shards {
         request: RequestId,
         session: Option<Session>,
         ops: Vec<MicroOp>,
-        cx: &mut Context<'_, Shards>,
+        cx: &mut Cx<'_>,
     ) {
         self.coordinator.number += 1;
         let txn = TxnId { coordinator: self.config.id, number: self.coordinator.number };
@@ -133,13 +133,7 @@ impl Shards {
         }
     }
 
-    pub(super) fn on_vote(
-        &mut self,
-        from: NodeId,
-        txn: TxnId,
-        vote: Vote,
-        cx: &mut Context<'_, Shards>,
-    ) {
+    pub(super) fn on_vote(&mut self, from: NodeId, txn: TxnId, vote: Vote, cx: &mut Cx<'_>) {
         let Some(attempt) = self.coordinator.attempts.get_mut(&txn) else { return };
         // Only the first vote counts. A duplicate of the request may have met other locks and led
         // to another vote.
@@ -159,7 +153,7 @@ impl Shards {
     }
 
     /// Handles the last of all yes votes.
-    fn complete(&mut self, txn: TxnId, cx: &mut Context<'_, Shards>) {
+    fn complete(&mut self, txn: TxnId, cx: &mut Cx<'_>) {
         let Some(attempt) = self.coordinator.attempts.get(&txn) else { return };
         let (participants, session) = (attempt.participants.clone(), attempt.session);
         match self.protocol {
@@ -174,19 +168,14 @@ impl Shards {
     }
 
     /// Commits a transaction, and answers the client if it still waits.
-    pub(super) fn commit(
-        &mut self,
-        txn: TxnId,
-        participants: &BTreeSet<NodeId>,
-        cx: &mut Context<'_, Shards>,
-    ) {
+    pub(super) fn commit(&mut self, txn: TxnId, participants: &BTreeSet<NodeId>, cx: &mut Cx<'_>) {
         let attempt = self.coordinator.attempts.remove(&txn);
         let client = attempt.map(|it| (it.request, it.session, self.answer(it)));
         let answer = client.clone().and_then(|(_, session, response)| session.zip(Some(response)));
         let participants = self.acceptors(txn, participants);
         let committed = Record::Committed { txn, participants: participants.clone(), answer };
         self.replay(committed.clone());
-        let reply = |cx: &mut Context<'_, Shards>| {
+        let reply = |cx: &mut Cx<'_>| {
             if let Some((request, _, response)) = client {
                 cx.reply(request, response);
             }
@@ -216,7 +205,7 @@ impl Shards {
         Response::Committed { ops: attempt.results.ops() }
     }
 
-    pub(super) fn abort(&mut self, txn: TxnId, response: Response, cx: &mut Context<'_, Shards>) {
+    pub(super) fn abort(&mut self, txn: TxnId, response: Response, cx: &mut Cx<'_>) {
         let Some(attempt) = self.coordinator.attempts.remove(&txn) else { return };
         if let Some(session) = attempt.session.filter(|_| self.config.has(Bug::BlindRetry)) {
             let reads = attempt.results.0.into_iter().filter(|(_, op)| op.0 == Kind::R);
@@ -234,7 +223,7 @@ impl Shards {
         self.send_all(&acceptors, &Message::Decide { txn, commit: false }, cx);
     }
 
-    pub(super) fn on_done(&mut self, from: NodeId, txn: TxnId, cx: &mut Context<'_, Shards>) {
+    pub(super) fn on_done(&mut self, from: NodeId, txn: TxnId, cx: &mut Cx<'_>) {
         let Some(participants) = self.coordinator.committed.get_mut(&txn) else { return };
         participants.remove(&from);
         if participants.is_empty() {
@@ -250,7 +239,7 @@ impl Shards {
     }
 
     /// Aborts transactions whose votes are overdue, and sends unacknowledged commits again.
-    pub(super) fn sweep_attempts(&mut self, cx: &mut Context<'_, Shards>) {
+    pub(super) fn sweep_attempts(&mut self, cx: &mut Cx<'_>) {
         let (may_abort, mut late) = (self.protocol != Protocol::Paxos, Vec::new());
         for (txn, attempt) in &mut self.coordinator.attempts {
             attempt.age += 1;

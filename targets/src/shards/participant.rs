@@ -7,10 +7,10 @@
 use super::id::TxnId;
 use super::message::{Message, Part, Prepared, Record, Vote};
 use super::outcomes::TxnState;
-use super::{Locks, Protocol, Shards};
+use super::{Cx, Locks, Protocol, Shards};
 use crate::api::txn::{Kind, MicroOp};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 use crate::paxos::Ballot;
 use crate::raft::{Draft, ReadView, Write};
 use serde_json::Value;
@@ -22,7 +22,7 @@ impl Shards {
         txn: TxnId,
         ops: Part,
         participants: &BTreeSet<NodeId>,
-        cx: &mut Context<'_, Shards>,
+        cx: &mut Cx<'_>,
     ) {
         if self.prepared.contains_key(&txn) {
             return;
@@ -88,13 +88,7 @@ impl Shards {
     }
 
     /// Handles the decision, from the coordinator or from another node that knows it.
-    pub(super) fn on_decide(
-        &mut self,
-        from: NodeId,
-        txn: TxnId,
-        commit: bool,
-        cx: &mut Context<'_, Shards>,
-    ) {
+    pub(super) fn on_decide(&mut self, from: NodeId, txn: TxnId, commit: bool, cx: &mut Cx<'_>) {
         let open = self.undecided.contains_key(&txn);
         if open && txn.coordinator == self.config.id && from != self.config.id {
             // Another node has ended the transaction; the client still needs an answer.

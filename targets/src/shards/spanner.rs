@@ -42,6 +42,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tablet::{Command, Reply, Rules, Tablet};
 
+/// The context of a node of this database.
+type Cx<'a> = Context<'a, Spanner>;
+
 /// The interval at which a node compares clocks, renews leases and repeats messages.
 const SWEEP: Duration = Duration::from_millis(100);
 
@@ -175,7 +178,7 @@ impl Node for Spanner {
         })
     }
 
-    fn step(&mut self, input: Input<Spanner>, cx: &mut Context<'_, Spanner>) {
+    fn step(&mut self, input: Input<Spanner>, cx: &mut Cx<'_>) {
         self.clock.reading = cx.now();
         for shard in &mut self.shards {
             shard.served = None;
@@ -210,7 +213,7 @@ impl Node for Spanner {
 }
 
 impl Spanner {
-    fn serve(&mut self, id: RequestId, request: Request, cx: &mut Context<'_, Spanner>) {
+    fn serve(&mut self, id: RequestId, request: Request, cx: &mut Cx<'_>) {
         let Request { op: Op::Txn { ops, .. }, session } = request else {
             return cx.reply(id, refused("a transaction must be sent in a single request"));
         };
@@ -234,7 +237,7 @@ impl Spanner {
         }
     }
 
-    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Spanner>) {
+    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Cx<'_>) {
         match message {
             Message::Group(group, _) | Message::Close(group, _) if group >= self.shards.len() => {}
             Message::Group(group, mut message) => {
@@ -251,7 +254,7 @@ impl Spanner {
         }
     }
 
-    fn sweep(&mut self, cx: &mut Context<'_, Spanner>) {
+    fn sweep(&mut self, cx: &mut Cx<'_>) {
         cx.set_timer(Timer::Sweep, SWEEP);
         self.clock.on_sweep();
         for peer in self.config.peers() {
@@ -266,13 +269,7 @@ impl Spanner {
     }
 
     /// Sends a command to the leader of a group. The command or its reply may get lost.
-    fn submit(
-        &mut self,
-        group: usize,
-        id: RequestId,
-        mut command: Command,
-        cx: &mut Context<'_, Spanner>,
-    ) {
+    fn submit(&mut self, group: usize, id: RequestId, mut command: Command, cx: &mut Cx<'_>) {
         self.shards[group].stamp(&mut command);
         self.run(group, cx, |replica, cx| replica.submit(id, command, cx));
     }
@@ -281,7 +278,7 @@ impl Spanner {
     fn run(
         &mut self,
         group: usize,
-        cx: &mut Context<'_, Spanner>,
+        cx: &mut Cx<'_>,
         step: impl FnOnce(&mut Replica, &mut Context<'_, Replica>),
     ) {
         let (before, rest) = self.shards.split_at_mut(group);

@@ -11,16 +11,16 @@
 use super::id::TxnId;
 use super::message::{Message, Record};
 use super::outcomes::TxnState;
-use super::{Protocol, Shards};
+use super::{Cx, Protocol, Shards};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 
 /// The number of sweeps without an answer after which the other participants are asked, too.
 const ASK_OTHERS: u32 = 3;
 
 impl Shards {
     /// Asks for the outcome of all transactions that were already in doubt at the last sweep.
-    pub(super) fn sweep_in_doubt(&mut self, cx: &mut Context<'_, Shards>) {
+    pub(super) fn sweep_in_doubt(&mut self, cx: &mut Cx<'_>) {
         self.prepared.values_mut().for_each(|open| open.silence += 1);
         if self.protocol != Protocol::TwoPhase {
             self.sweep_undecided(cx);
@@ -44,7 +44,7 @@ impl Shards {
         }
     }
 
-    pub(super) fn on_ask(&mut self, from: NodeId, txn: TxnId, cx: &mut Context<'_, Shards>) {
+    pub(super) fn on_ask(&mut self, from: NodeId, txn: TxnId, cx: &mut Cx<'_>) {
         let known = if self.protocol != Protocol::TwoPhase {
             // An open transaction can be ended only by a ballot.
             if let TxnState::Ended(known) = self.state_of(txn) { known } else { None }

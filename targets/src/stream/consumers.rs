@@ -13,9 +13,9 @@
 use super::controller::ControllerCommand;
 use super::group::Group;
 use super::leader::{BATCH_MAX, HIDDEN, NOT_LEADER, error};
-use super::{Message, Recipient, Stream};
+use super::{Cx, Message, Recipient, Stream};
 use crate::api::log::{ConsumerPosition, Response};
-use crate::node::{Context, RequestId};
+use crate::node::RequestId;
 use crate::replica::RequestOrigin;
 
 /// The number of beats without a poll after which a member is removed from the group.
@@ -39,7 +39,7 @@ impl Stream {
         id: RequestId,
         member: u64,
         seen: Option<ConsumerPosition>,
-        cx: &mut Context<'_, Stream>,
+        cx: &mut Cx<'_>,
     ) {
         let open = Some((self.open_requests.begin(id), seen));
         self.consumers.insert(member, Consumer { open, requested: None, last_request: self.beats });
@@ -58,7 +58,7 @@ impl Stream {
     }
 
     /// Sends pending requests to the controller, and serves the members that have none.
-    pub(super) fn serve_consumers(&mut self, cx: &mut Context<'_, Stream>) {
+    pub(super) fn serve_consumers(&mut self, cx: &mut Cx<'_>) {
         let waiting = self.consumers.iter().filter(|(_, consumer)| consumer.open.is_some());
         for member in waiting.map(|(member, _)| *member).collect::<Vec<u64>>() {
             let missing = self.missing_decision(member);
@@ -84,7 +84,7 @@ impl Stream {
         origin: RequestOrigin,
         member: u64,
         last: Option<ConsumerPosition>,
-        cx: &mut Context<'_, Stream>,
+        cx: &mut Cx<'_>,
     ) {
         let group = self.group();
         let last = last.map_or(0, |seen| seen.partition);
@@ -105,12 +105,7 @@ impl Stream {
     }
 
     /// As the leader of a partition: sends the next messages to a member.
-    pub(super) fn read(
-        &mut self,
-        origin: RequestOrigin,
-        from: ConsumerPosition,
-        cx: &mut Context<'_, Stream>,
-    ) {
+    pub(super) fn read(&mut self, origin: RequestOrigin, from: ConsumerPosition, cx: &mut Cx<'_>) {
         let response = match self.parts.get(usize::from(from.partition)) {
             Some(part) if part.leadership.is_some() => {
                 let next =
@@ -132,7 +127,7 @@ impl Stream {
 
     /// Repeats pending requests. Removes members from the group if they are silent, or if this node
     /// has forgotten them in a restart.
-    pub(super) fn watch_consumers(&mut self, cx: &mut Context<'_, Stream>) {
+    pub(super) fn watch_consumers(&mut self, cx: &mut Cx<'_>) {
         let beats = self.beats;
         self.consumers.retain(|_, consumer| beats - consumer.last_request <= MEMBER_TIMEOUT);
         let mut members = self.group().members_on(self.id);

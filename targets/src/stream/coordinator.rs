@@ -14,10 +14,10 @@ use super::controller::ControllerCommand;
 use super::leader::error;
 use super::log::{LogRecord, RecordRole};
 use super::txns::TxnState;
-use super::{Recipient, Stream};
+use super::{Cx, Recipient, Stream};
 use crate::api::kv::Session;
 use crate::api::log::{Request, Response};
-use crate::node::{Context, RequestId};
+use crate::node::RequestId;
 use crate::replica::RequestOrigin;
 use std::collections::BTreeSet;
 
@@ -74,7 +74,7 @@ impl Stream {
         id: RequestId,
         name: Session,
         steps: Vec<Request>,
-        cx: &mut Context<'_, Stream>,
+        cx: &mut Cx<'_>,
     ) {
         let is_step = |step: &Request| matches!(step, Request::Send { .. } | Request::Poll { .. });
         if steps.len() > STEPS_MAX || !steps.iter().all(is_step) {
@@ -120,7 +120,7 @@ impl Stream {
     }
 
     /// Advances each transaction until it has to wait.
-    pub(super) fn advance_txns(&mut self, cx: &mut Context<'_, Stream>) {
+    pub(super) fn advance_txns(&mut self, cx: &mut Cx<'_>) {
         // On a single node, each action ends at once and calls this again. Recursion would overflow
         // the stack if many transactions wait.
         if self.advance_again.replace(true).is_none() {
@@ -131,7 +131,7 @@ impl Stream {
         }
     }
 
-    fn take_next_actions(&mut self, cx: &mut Context<'_, Stream>) {
+    fn take_next_actions(&mut self, cx: &mut Cx<'_>) {
         for name in self.coordinated.keys().copied().collect::<Vec<Session>>() {
             let next = self.coordinated.get(&name).and_then(|txn| self.next_action(name, txn));
             let (Some(next), Some(txn)) = (next, self.coordinated.get_mut(&name)) else {
@@ -172,7 +172,7 @@ impl Stream {
         name: Session,
         step: u16,
         response: Response,
-        cx: &mut Context<'_, Stream>,
+        cx: &mut Cx<'_>,
     ) {
         // After a restart, the transaction may have ended, and a poll would see its own messages.
         let is_current = self.is_current();
@@ -188,7 +188,7 @@ impl Stream {
 
     /// Repeats all unanswered actions, and lets the controller abort the transactions that this
     /// node has forgotten in a restart.
-    pub(super) fn watch_txns(&mut self, cx: &mut Context<'_, Stream>) {
+    pub(super) fn watch_txns(&mut self, cx: &mut Cx<'_>) {
         let open = self.controller.machine().txns.open();
         let forgotten =
             open.filter(|(name, node)| *node == self.id && !self.coordinated.contains_key(name));
@@ -202,7 +202,7 @@ impl Stream {
 
     /// As a partition leader: writes the markers of ended transactions, and reports them to the
     /// controller once they are committed.
-    pub(super) fn write_markers(&mut self, cx: &mut Context<'_, Stream>) {
+    pub(super) fn write_markers(&mut self, cx: &mut Cx<'_>) {
         let unmarked = self.controller.machine().txns.unmarked();
         let led = unmarked.filter(|(.., number)| self.part(*number).leadership.is_some());
         for (name, commits, partition) in led.collect::<Vec<_>>() {

@@ -6,14 +6,13 @@
 //! the follower's own high watermark would be wrong: it lags behind, and the messages after it
 //! may be committed.
 
-use super::{LogRecord, Message, Record, Stream};
+use super::{Cx, LogRecord, Message, Record, Stream};
 use crate::bugs::Bug;
-use crate::node::Context;
 use std::sync::Arc;
 
 impl Stream {
     /// Follows the partition's new leader.
-    pub(super) fn follow(&mut self, number: u16, is_new: bool, cx: &mut Context<'_, Stream>) {
+    pub(super) fn follow(&mut self, number: u16, is_new: bool, cx: &mut Cx<'_>) {
         if is_new && self.has(Bug::TruncateToHw) {
             self.truncate(number, self.part(number).log.high, cx);
         }
@@ -21,7 +20,7 @@ impl Stream {
     }
 
     /// Requests the next messages from the leader.
-    pub(super) fn fetch(&mut self, number: u16, cx: &mut Context<'_, Stream>) {
+    pub(super) fn fetch(&mut self, number: u16, cx: &mut Cx<'_>) {
         let part = self.part(number);
         let Some(state) = &part.state else { return };
         if state.leader != self.id && self.rules.replicas(number).any(|node| node == self.id) {
@@ -47,7 +46,7 @@ impl Stream {
         from: u64,
         records: Vec<Arc<LogRecord>>,
         high: u64,
-        cx: &mut Context<'_, Stream>,
+        cx: &mut Cx<'_>,
     ) {
         assert_eq!(from, self.part(number).log.end(), "the log does not change during a fetch");
         if !records.is_empty() {
@@ -58,7 +57,7 @@ impl Stream {
         self.fetch(number, cx);
     }
 
-    pub(super) fn truncate(&mut self, number: u16, end: u64, cx: &mut Context<'_, Stream>) {
+    pub(super) fn truncate(&mut self, number: u16, end: u64, cx: &mut Cx<'_>) {
         let log = &mut self.parts[usize::from(number)].log;
         if end < log.end() {
             log.truncate(end);

@@ -7,9 +7,9 @@
 
 use super::controller::{Acks, ControllerCommand};
 use super::log::{LogRecord, RecordRole};
-use super::{LocalPartition, Message, NODE_TIMEOUT, Recipient, Record, Stream};
+use super::{Cx, LocalPartition, Message, NODE_TIMEOUT, Recipient, Record, Stream};
 use crate::api::log::{Request, Response};
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 use crate::replica::OPEN_MAX;
 use crate::sessions::RequestStatus;
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,7 +91,7 @@ impl Stream {
         &mut self,
         recipient: Recipient,
         request: Request,
-        cx: &mut Context<'_, Stream>,
+        cx: &mut Cx<'_>,
     ) {
         let (Request::Send { key, .. } | Request::Poll { key, .. }) = &request else { return };
         let number = self.rules.partition(key);
@@ -130,7 +130,7 @@ impl Stream {
         number: u16,
         recipient: Recipient,
         record: LogRecord,
-        cx: &mut Context<'_, Stream>,
+        cx: &mut Cx<'_>,
     ) -> Option<Response> {
         // The messages of a transaction must survive until it ends.
         let (step, is_safe) = match record.role {
@@ -163,12 +163,7 @@ impl Stream {
     }
 
     /// Appends a message, and sends it to the followers that wait for one.
-    pub(super) fn append(
-        &mut self,
-        number: u16,
-        record: LogRecord,
-        cx: &mut Context<'_, Stream>,
-    ) -> u64 {
+    pub(super) fn append(&mut self, number: u16, record: LogRecord, cx: &mut Cx<'_>) -> u64 {
         let record = Arc::new(record);
         let (high, records) = (self.part(number).log.high, vec![Arc::clone(&record)]);
         self.persist(Record::Append { partition: number, high, records }, cx);
@@ -187,14 +182,7 @@ impl Stream {
     }
 
     /// Sends a follower the messages that it lacks.
-    fn send_records(
-        &mut self,
-        number: u16,
-        to: NodeId,
-        fetch: u64,
-        from: u64,
-        cx: &mut Context<'_, Stream>,
-    ) {
+    fn send_records(&mut self, number: u16, to: NodeId, fetch: u64, from: u64, cx: &mut Cx<'_>) {
         let part = self.part(number);
         let records = part.log.range(from, from + BATCH_MAX).to_vec();
         let (epoch, high) = (self.epoch(number), part.log.high);
@@ -210,7 +198,7 @@ impl Stream {
         epoch: u64,
         fetch: u64,
         (end, last): (u64, u64),
-        cx: &mut Context<'_, Stream>,
+        cx: &mut Cx<'_>,
     ) {
         let beats = self.beats;
         let Some(part) = self.parts.get_mut(usize::from(number)) else { return };
@@ -242,7 +230,7 @@ impl Stream {
     }
 
     /// Commits the messages that all in-sync replicas have, and answers the waiting producers.
-    pub(super) fn advance_high_watermark(&mut self, number: u16, cx: &mut Context<'_, Stream>) {
+    pub(super) fn advance_high_watermark(&mut self, number: u16, cx: &mut Cx<'_>) {
         let part = &mut self.parts[usize::from(number)];
         let (Some(leadership), Some(state)) = (&mut part.leadership, &part.state) else { return };
         let counted = state.in_sync.iter().chain(leadership.pending.iter().flatten());
@@ -259,7 +247,7 @@ impl Stream {
     }
 
     /// Requests a new set of in-sync replicas if one has fallen behind or caught up.
-    pub(super) fn watch_followers(&mut self, number: u16, cx: &mut Context<'_, Stream>) {
+    pub(super) fn watch_followers(&mut self, number: u16, cx: &mut Cx<'_>) {
         let beats = self.beats;
         let part = &mut self.parts[usize::from(number)];
         let (Some(leadership), Some(state)) = (&mut part.leadership, &part.state) else { return };

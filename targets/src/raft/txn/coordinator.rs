@@ -16,6 +16,9 @@ use crate::replica::{Index, OPEN_MAX};
 use crate::sessions::RequestStatus;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The context of a node of this database.
+type Cx<'a> = Context<'a, RaftKv>;
+
 /// The number of sweeps per `txn-timeout-ms`. A transaction is dropped after more sweeps than this
 /// without a request.
 const IDLE_MAX: u32 = 4;
@@ -60,18 +63,13 @@ fn gone(reason: &str) -> Response {
     Response::Gone { reason: reason.to_owned() }
 }
 
-fn respond(id: RequestId, response: Response, cx: &mut Context<'_, RaftKv>) {
+fn respond(id: RequestId, response: Response, cx: &mut Cx<'_>) {
     cx.reply(id, command::Response::Txn(response));
 }
 
 impl RaftKv {
     /// Handles a client's request in the transactional API.
-    pub(in crate::raft) fn transact(
-        &mut self,
-        id: RequestId,
-        request: Request,
-        cx: &mut Context<'_, RaftKv>,
-    ) {
+    pub(in crate::raft) fn transact(&mut self, id: RequestId, request: Request, cx: &mut Cx<'_>) {
         let Request { op, session } = request;
         match op {
             Op::Txn { ops, .. } if self.isolation == Isolation::StrictSerializable => {
@@ -114,7 +112,7 @@ impl RaftKv {
         Ok(open)
     }
 
-    fn on_begin(&mut self, id: RequestId, cx: &mut Context<'_, RaftKv>) {
+    fn on_begin(&mut self, id: RequestId, cx: &mut Cx<'_>) {
         if self.txns.open.len() >= OPEN_MAX {
             let reason = "too many transactions are open or have just ended".to_owned();
             return respond(id, Response::Refused { reason }, cx);
@@ -128,7 +126,7 @@ impl RaftKv {
     }
 
     /// Begins a transaction on the state that this node has applied.
-    fn begin(&mut self, id: RequestId, cx: &mut Context<'_, RaftKv>) {
+    fn begin(&mut self, id: RequestId, cx: &mut Cx<'_>) {
         let snapshot = self.isolation.has_snapshot().then_some(self.replica.applied());
         let early =
             if self.config.has(Bug::LongFork) { self.commits_in_progress() } else { Vec::new() };
@@ -165,14 +163,7 @@ impl RaftKv {
         oldest.map_or_default(|open| open.draft.writes.clone())
     }
 
-    fn on_step(
-        &mut self,
-        id: RequestId,
-        txn: TxnId,
-        number: u32,
-        step: MicroOp,
-        cx: &mut Context<'_, RaftKv>,
-    ) {
+    fn on_step(&mut self, id: RequestId, txn: TxnId, number: u32, step: MicroOp, cx: &mut Cx<'_>) {
         if let Some(answer) = self.find_open(txn).map_or_else(Some, |it| it.known_response(number))
         {
             return respond(id, answer, cx);
@@ -198,13 +189,7 @@ impl RaftKv {
         respond(id, answer, cx);
     }
 
-    fn on_commit(
-        &mut self,
-        id: RequestId,
-        txn: TxnId,
-        session: Option<Session>,
-        cx: &mut Context<'_, RaftKv>,
-    ) {
+    fn on_commit(&mut self, id: RequestId, txn: TxnId, session: Option<Session>, cx: &mut Cx<'_>) {
         let (isolation, config) = (self.isolation, self.config.clone());
         let open = match self.find_open(txn) {
             Ok(open) => open,
@@ -272,7 +257,7 @@ impl RaftKv {
     }
 
     /// Begins the transactions that were waiting for the entries applied so far.
-    pub(in crate::raft) fn begin_waiting(&mut self, cx: &mut Context<'_, RaftKv>) {
+    pub(in crate::raft) fn begin_waiting(&mut self, cx: &mut Cx<'_>) {
         while let Some(&(index, id)) = self.txns.waiting.first()
             && index <= self.replica.applied()
         {
@@ -293,7 +278,7 @@ impl RaftKv {
         }
     }
 
-    fn set_sweep(&mut self, cx: &mut Context<'_, RaftKv>) {
+    fn set_sweep(&mut self, cx: &mut Cx<'_>) {
         if !self.txns.sweeping {
             self.txns.sweeping = true;
             cx.set_timer(KvTimer::Sweep, self.txn_timeout / IDLE_MAX);
@@ -301,7 +286,7 @@ impl RaftKv {
     }
 
     /// Drops the transactions whose clients have been silent for too long.
-    pub(in crate::raft) fn on_sweep(&mut self, cx: &mut Context<'_, RaftKv>) {
+    pub(in crate::raft) fn on_sweep(&mut self, cx: &mut Cx<'_>) {
         self.txns.sweeping = false;
         self.txns.open.retain(|_, open| {
             open.idle += 1;

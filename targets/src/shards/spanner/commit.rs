@@ -13,11 +13,11 @@
 
 use super::clock::{Timestamp, UNCONFIRMED};
 use super::tablet::{Command, Reply};
-use super::{SWEEP, SWEEPS_MAX, Spanner, Timer, refused};
+use super::{Cx, SWEEP, SWEEPS_MAX, Spanner, Timer, refused};
 use crate::api::kv::Session;
 use crate::api::txn::Response;
 use crate::bugs::Bug;
-use crate::node::{Context, RequestId};
+use crate::node::RequestId;
 use crate::replica::Consensus;
 use crate::shards::coordinator::Results;
 use crate::shards::{Part, TxnId};
@@ -67,7 +67,7 @@ impl Spanner {
         &mut self,
         client: Client,
         parts: BTreeMap<usize, Part>,
-        cx: &mut Context<'_, Spanner>,
+        cx: &mut Cx<'_>,
     ) {
         let txn = TxnId { coordinator: self.config.id, number: self.number + 1 };
         let groups: Vec<usize> = parts.keys().copied().collect();
@@ -78,7 +78,7 @@ impl Spanner {
     }
 
     /// As the leader of a group, finds out the outcomes of transactions that have long been open.
-    pub(super) fn recover(&mut self, group: usize, cx: &mut Context<'_, Spanner>) {
+    pub(super) fn recover(&mut self, group: usize, cx: &mut Cx<'_>) {
         let replica = &mut self.shards[group].replica;
         if !replica.consensus().is_leader() {
             return;
@@ -113,7 +113,7 @@ impl Spanner {
         number: u64,
         phase: Phase,
         commands: BTreeMap<usize, Command>,
-        cx: &mut Context<'_, Spanner>,
+        cx: &mut Cx<'_>,
     ) {
         let Some(attempt) = self.attempts.get_mut(&number) else { return };
         (attempt.phase, attempt.pending) = (phase, commands.clone());
@@ -127,7 +127,7 @@ impl Spanner {
         group: usize,
         RequestId(id): RequestId,
         reply: Reply,
-        cx: &mut Context<'_, Spanner>,
+        cx: &mut Cx<'_>,
     ) {
         let number = id / PHASES;
         let Some(attempt) = self.attempts.get_mut(&number) else { return };
@@ -164,7 +164,7 @@ impl Spanner {
         }
     }
 
-    fn choose_time(&mut self, number: u64, cx: &mut Context<'_, Spanner>) {
+    fn choose_time(&mut self, number: u64, cx: &mut Cx<'_>) {
         let Some(now) = self.clock.now() else {
             return self.finish(number, None, refused(UNCONFIRMED), cx);
         };
@@ -179,7 +179,7 @@ impl Spanner {
         number: u64,
         time: Option<Timestamp>,
         response: Response,
-        cx: &mut Context<'_, Spanner>,
+        cx: &mut Cx<'_>,
     ) {
         let Some(attempt) = self.attempts.get(&number) else { return };
         let session = attempt.client.and_then(|(_, session)| session);
@@ -188,7 +188,7 @@ impl Spanner {
     }
 
     /// Finishes a committed transaction if its time has certainly passed, and otherwise waits.
-    pub(super) fn wait(&mut self, number: u64, cx: &mut Context<'_, Spanner>) {
+    pub(super) fn wait(&mut self, number: u64, cx: &mut Cx<'_>) {
         let Some(attempt) = self.attempts.get_mut(&number) else { return };
         let Some((_, time, _)) = attempt.decided else { return };
         let Some(now) = self.clock.now() else {
@@ -210,7 +210,7 @@ impl Spanner {
         number: u64,
         time: Option<Timestamp>,
         response: Response,
-        cx: &mut Context<'_, Spanner>,
+        cx: &mut Cx<'_>,
     ) {
         let Some(attempt) = self.attempts.get_mut(&number) else { return };
         if let Some((id, _)) = attempt.client.take() {
@@ -225,7 +225,7 @@ impl Spanner {
     }
 
     /// Repeats unanswered commands, and leaves old attempts to the leaders of their groups.
-    pub(super) fn sweep_attempts(&mut self, cx: &mut Context<'_, Spanner>) {
+    pub(super) fn sweep_attempts(&mut self, cx: &mut Cx<'_>) {
         let mut again = Vec::new();
         self.attempts.retain(|number, attempt| {
             attempt.age += 1;

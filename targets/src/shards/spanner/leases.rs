@@ -6,9 +6,9 @@
 
 use super::clock::Timestamp;
 use super::tablet::{Command, Lease};
-use super::{Message, Shard, Spanner};
+use super::{Cx, Message, Shard, Spanner};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
 use crate::paxos::Group;
 use crate::replica::{Consensus, Index};
 
@@ -35,7 +35,7 @@ impl Shard {
 
 impl Spanner {
     /// As the leader, extends the lease, or takes it over as soon as it has ended.
-    pub(super) fn renew_lease(&mut self, group: usize, cx: &mut Context<'_, Spanner>) {
+    pub(super) fn renew_lease(&mut self, group: usize, cx: &mut Cx<'_>) {
         let shard = &mut self.shards[group];
         shard.had_lease = false;
         let Some(ballot) = shard.replica.consensus().established_ballot() else { return };
@@ -65,7 +65,7 @@ impl Spanner {
         from: NodeId,
         group: usize,
         time: Timestamp,
-        cx: &mut Context<'_, Spanner>,
+        cx: &mut Cx<'_>,
     ) {
         let shard = &mut self.shards[group];
         let Some(lease) = shard.own_lease() else { return };

@@ -12,10 +12,10 @@
 
 use super::clock::Timestamp;
 use super::commit::Client;
-use super::{Message, SWEEPS_MAX, Shard, Spanner, refused};
+use super::{Cx, Message, SWEEPS_MAX, Shard, Spanner, refused};
 use crate::api::txn::Response;
 use crate::bugs::Bug;
-use crate::node::{Config, Context};
+use crate::node::Config;
 use crate::replica::{Consensus, Index};
 use crate::shards::Part;
 use crate::shards::coordinator::Results;
@@ -83,7 +83,7 @@ impl Spanner {
         client: Client,
         parts: BTreeMap<usize, Part>,
         time: Timestamp,
-        cx: &mut Context<'_, Spanner>,
+        cx: &mut Cx<'_>,
     ) {
         let (open, results) =
             (parts.keys().map(|group| (*group, None)).collect(), Results::default());
@@ -95,7 +95,7 @@ impl Spanner {
     }
 
     /// Asks the leader of each of these groups to close a time.
-    fn ask_leaders(&mut self, times: BTreeMap<usize, Timestamp>, cx: &mut Context<'_, Spanner>) {
+    fn ask_leaders(&mut self, times: BTreeMap<usize, Timestamp>, cx: &mut Cx<'_>) {
         for (group, time) in times {
             match self.shards[group].replica.consensus().leader() {
                 Some(leader) if leader == self.config.id => self.on_close(leader, group, time, cx),
@@ -114,7 +114,7 @@ impl Spanner {
         }
     }
 
-    pub(super) fn serve_reads(&mut self, cx: &mut Context<'_, Spanner>) {
+    pub(super) fn serve_reads(&mut self, cx: &mut Cx<'_>) {
         self.reads.retain(|_, read| {
             let Some(response) = read.advance(&mut self.shards, &self.config) else { return true };
             cx.reply(read.client.0, response);
@@ -127,7 +127,7 @@ impl Spanner {
     }
 
     /// Asks the leaders again, and gives up old reads.
-    pub(super) fn sweep_reads(&mut self, cx: &mut Context<'_, Spanner>) {
+    pub(super) fn sweep_reads(&mut self, cx: &mut Cx<'_>) {
         self.reads.retain(|_, read| {
             read.age += 1;
             if read.age > SWEEPS_MAX {
