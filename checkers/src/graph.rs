@@ -46,7 +46,7 @@ pub struct Graph<A> {
     reversed: OnceLock<Box<Graph<u32>>>,
 }
 
-impl<A: Arc + Clone> Graph<A> {
+impl<A: Clone> Graph<A> {
     /// Creates a graph from edges, each given with its source node. Takes O(nodes + edges). The
     /// arcs of each node keep their order.
     pub fn new(nodes: usize, edges: &[(u32, A)]) -> Graph<A> {

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 use shard::Shard;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use trial::Failure;
 
@@ -190,28 +190,20 @@ fn batch(
     options: &Options,
     is_over: &(dyn Fn() -> bool + Sync),
 ) -> Vec<Option<Tally>> {
-    let next = AtomicUsize::new(0);
-    let first_failure = AtomicUsize::new(usize::MAX);
+    let (next, has_failed) = (AtomicUsize::new(0), AtomicBool::new(false));
     let outcomes: Vec<OnceLock<Tally>> = plans.iter().map(|_| OnceLock::new()).collect();
-    std::thread::scope(|scope| {
-        for _ in 0..options.threads.max(1) {
-            scope.spawn(|| {
-                loop {
-                    let place = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(plan) = plans.get(place) else { return };
-                    let is_unneeded =
-                        options.first && first_failure.load(Ordering::Relaxed) < place;
-                    if is_unneeded || is_over() {
-                        return;
-                    }
-                    let number = options.shard.number(done + place as u64);
-                    if !outcomes[place].get_or_init(|| outcome(number, plan)).failures.is_empty() {
-                        first_failure.fetch_min(place, Ordering::Relaxed);
-                    }
-                }
-            });
+    // Places are taken in order, so all runs before a failure are finished.
+    let work = || {
+        while !(is_over() || options.first && has_failed.load(Ordering::Relaxed))
+            && let place = next.fetch_add(1, Ordering::Relaxed)
+            && let Some(plan) = plans.get(place)
+        {
+            let number = options.shard.number(done + place as u64);
+            let tally = outcomes[place].get_or_init(|| outcome(number, plan));
+            has_failed.fetch_or(!tally.failures.is_empty(), Ordering::Relaxed);
         }
-    });
+    };
+    std::thread::scope(|scope| (0..options.threads.max(1)).for_each(|_| _ = scope.spawn(work)));
     outcomes.into_iter().map(OnceLock::into_inner).collect()
 }
 

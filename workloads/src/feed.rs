@@ -75,15 +75,19 @@ impl Workload for Feed {
             Box::new(task) as Box<dyn Task>
         };
         // A read from the beginning cannot stand in for a reader that is stuck at its position.
-        let resume = |node: &NodeId| {
-            let name = node.to_string();
-            let mut own = main.iter().filter(|it| it.node() == Some(&name));
-            let last = own.rfind(|it| it.f().as_str() == "poll" && it.kind() == EventType::Invoke);
-            let after = last?.value().as_int()?;
-            let task = ReadAll { node: *node, after, until: newest, missing: BTreeMap::new() };
-            (0 < after && after < newest).then(|| Box::new(task) as Box<dyn Task>)
+        let resume = |&node: &NodeId| {
+            let (name, mut readers) = (node.to_string(), BTreeSet::new());
+            let own = main.iter().rev().filter(|it| it.node() == Some(&name));
+            let polls =
+                own.filter(|it| it.f().as_str() == "poll" && it.kind() == EventType::Invoke);
+            let last = polls.filter(|it| readers.insert(it.process())).take(READERS);
+            let positions: BTreeSet<i64> = last.filter_map(|it| it.value().as_int()).collect();
+            positions.into_iter().filter(|after| (1..newest).contains(after)).map(move |after| {
+                let task = ReadAll { node, after, until: newest, missing: BTreeMap::new() };
+                Box::new(task) as Box<dyn Task>
+            })
         };
-        let reads = self.nodes.iter().map(read).chain(self.nodes.iter().filter_map(resume));
+        let reads = self.nodes.iter().map(read).chain(self.nodes.iter().flat_map(resume));
         // The views come first, so that the polls return all events that they include.
         let views = self.nodes.iter().filter(|_| self.has_views).map(view).collect();
         FinalPhase::new(vec![views, reads.collect()])

@@ -8,9 +8,12 @@ pub type Kind = (&'static str, fn(&str, &Value) -> bool);
 /// The kinds of operation that the load must test. Counts by name would miss their failure, because
 /// other operations of the load or of the final phase have the same name.
 pub const KINDS: &[Kind] = &[
-    ("read", |f, _| f == "read"),
+    ("read of a written value", |f, _| f == "read"),
     ("poll", |f, _| f == "poll"),
     ("transaction that reads", |_, it| has_step(it, &["r"])),
+    ("read-only transaction of several steps", |_, it| {
+        steps(it).count() > 1 && steps(it).all(|(f, _)| matches!(f, "r" | "rp"))
+    }),
     ("transaction that deletes a row", |_, it| has_step(it, &["delete"])),
     ("read by a predicate", |_, it| steps(it).any(|(f, key)| f == "rp" && *key != true.into())),
     ("transaction that writes and has several keys", |_, it| {

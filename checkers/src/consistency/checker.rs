@@ -40,7 +40,6 @@ pub struct ModelResult {
 }
 
 /// A history, prepared for the checks.
-#[derive(Debug)]
 pub struct ConsistencyChecker<'h, 'o> {
     history: &'h History,
     /// A register, or a list.

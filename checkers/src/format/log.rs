@@ -160,6 +160,8 @@ fn add_fields(draft: &mut Draft, fields: Option<&Value>, names: &mut Names) {
     for (name, value) in fields.and_then(Value::as_map).into_iter().flatten() {
         match (name.as_str(), value.as_str()) {
             (Some("node"), Some(node)) => draft.node = Some(names.get(node)),
+            // If the invocation is missing, its error is not that of the next event.
+            (Some("error"), _) if draft.kind != EventType::Invoke => {}
             (Some("error"), _) => draft.error = Some(value.clone()),
             (Some(name), _) => draft.extra.push((names.get(name), value.clone())),
             _ => {}

@@ -153,12 +153,6 @@ impl From<EventView<'_>> for Event {
     }
 }
 
-impl From<&Event> for Event {
-    fn from(event: &Event) -> Event {
-        event.clone()
-    }
-}
-
 impl PartialEq for EventView<'_> {
     fn eq(&self, other: &Self) -> bool {
         self.to_event() == other.to_event()

@@ -13,7 +13,7 @@ mod names;
 mod write;
 
 pub(crate) use names::Names;
-pub use write::{Writer, write};
+pub use write::{write, write_event};
 
 use super::tables::{Entry, Tables};
 use super::{Builder, Event, History, ReadError, ReadErrorKind};

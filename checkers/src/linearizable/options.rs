@@ -3,7 +3,6 @@
 use super::describe::millis;
 use super::variant::Variant;
 use crate::history::{History, Nanos};
-use std::fmt;
 
 /// Limits and settings of a check. All limits apply to the whole check, not to each key.
 #[derive(Clone, Copy)]
@@ -55,20 +54,6 @@ impl Options<'_> {
     /// Returns whether the caller wants the check to end.
     pub(crate) fn is_stopped(&self) -> bool {
         self.stop.is_some_and(|stop| stop())
-    }
-}
-
-impl fmt::Debug for Options<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Options")
-            .field("steps", &self.steps)
-            .field("bytes", &self.bytes)
-            .field("patience", &self.patience)
-            .field("threads", &self.threads)
-            .field("stop", &self.stop.is_some())
-            .field("variant", &self.variant)
-            .field("clients", &self.clients)
-            .finish()
     }
 }
 

@@ -89,12 +89,6 @@ impl Arc {
     }
 }
 
-impl graph::Arc for Arc {
-    fn target(&self) -> u32 {
-        Arc::target(*self)
-    }
-}
-
 /// The edges of a graph that is being built.
 #[derive(Debug, Default)]
 pub(super) struct Edges {

@@ -53,7 +53,7 @@ fn events(seed: u64, count: u32) -> Vec<Event> {
 
 fn text(events: &[Event]) -> String {
     let mut text = Vec::new();
-    jsonl::write(&mut text, events).unwrap();
+    jsonl::write(&mut text, events.to_vec()).unwrap();
     String::from_utf8(text).unwrap()
 }
 

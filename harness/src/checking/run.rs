@@ -86,10 +86,14 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
 /// Names a kind of operation that often failed in the load, and never succeeded there.
 fn never_succeeded(history: &History) -> Option<&'static str> {
     let end = final_phase::begin(history).map(|event| event.index);
+    let is_empty = |result: &Value| result.is_null() || result.is_empty_collection();
+    // Without changes, there is nothing to read.
+    history.ops().find(is_change)?;
     let found = KINDS.iter().find(|(_, is_kind)| {
         let load = history.ops().take_while(|op| end.is_none_or(|end| op.invoke.index < end));
         let mut ops = load.filter(|op| is_kind(op.f(), op.input()));
         let failures = ops.try_fold(0, |failures, op| match op.output() {
+            Some(result) if op.f().as_str() == "read" => is_empty(result).then_some(failures),
             Some(result) => is_idle(op.f(), result).then_some(failures),
             None => Some(failures + 1),
         });
@@ -107,9 +111,10 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     let last = changes().last()?;
     let successes = changes().filter(|op| op.output().is_some_and(|it| has_changed(op.f(), it)));
     let changed = successes.filter_map(|op| Some(op.complete?.time())).max();
+    let mut late = changes().filter(|op| op.end().is_none_or(|it| it > healed.index));
     if changed >= Some(healed.time()) {
         return None;
-    } else if last.end().is_some_and(|it| it < healed.index) {
+    } else if late.all(|op| op.f().as_str() == "txn" && op.outcome == EventType::Ok) {
         let why = "the last changes had no effect, and the workload had no more to try; for \
                    `closed-predicate`, raise its option `rows`";
         return Some(why.to_owned());
@@ -253,13 +258,16 @@ mod tests {
             ("txn", r#"[["rp",["=",1],null]]"#, r#"[["rp",true,{}]]"#, false),
             ("txn", r#"[["w",1,5],["w",2,5]]"#, r#"[["w",1,5],["w",1,6]]"#, false),
             ("txn", r#"[["r",1,null],["w",1,5]]"#, r#"[["w",1,6],["r",1,6]]"#, false),
+            ("txn", r#"[["r",1,null],["r",2,null]]"#, r#"[["r",1,5]]"#, false),
             ("add", "-1", "1", false),
             ("append", r#"{"event":1,"expected":0}"#, r#"{"event":2}"#, false),
+            ("read", "null", "null", false),
+            ("read", "null", "1", true),
             ("view", "7", "0", false),
             ("view", "7", "8", true),
         ] {
             let mut events = vec![op(f, failed, Some("fail")); 20];
-            events.push(op(f, succeeded, Some("ok")));
+            events.extend([op(f, succeeded, Some("ok")), op("write", "1", Some("ok"))]);
             assert_eq!(never_succeeded(&history(&events)).is_none(), is_enough, "{succeeded}");
         }
     }
@@ -267,8 +275,10 @@ mod tests {
     #[test]
     fn a_final_read_does_not_stand_in_for_those_of_the_load() {
         let mut events = vec![op("read", "null", Some("fail")); 20];
+        assert_eq!(never_succeeded(&history(&events)), None, "a storm only reads");
+        events.push(op("write", "1", Some("ok")));
         events.extend([phase(final_phase::FINAL_PHASE), op("read", "1", Some("ok"))]);
-        assert_eq!(never_succeeded(&history(&events)), Some("read"));
+        assert_eq!(never_succeeded(&history(&events)), Some("read of a written value"));
     }
 
     #[test]

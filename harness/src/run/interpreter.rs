@@ -54,7 +54,7 @@ enum SinceChange {
     Failures(usize),
     /// A fault was healed.
     Healing,
-    /// A fault was healed and then a change was tried, or many have failed without a fault.
+    /// A fault was healed and then a change was tried, or changes keep failing without a fault.
     Stall,
 }
 
@@ -70,8 +70,6 @@ pub struct Interpreter<'a> {
     /// How long the fault actions of this phase have taken, or waited for the workload.
     delay: Duration,
     since_change: SinceChange,
-    /// A fault has begun, and none has ended since.
-    is_disturbed: bool,
     /// The user wants the run to end.
     interrupted: bool,
     /// The world cannot continue, so there is nothing to wait for.
@@ -91,7 +89,6 @@ impl<'a> Interpreter<'a> {
             injecting: None,
             delay: Duration::ZERO,
             since_change: SinceChange::Failures(0),
-            is_disturbed: false,
             interrupted: false,
             stopped: false,
             last_tick: Nanos(0),
@@ -340,7 +337,6 @@ impl<'a> Interpreter<'a> {
     fn inject(&mut self, action: &Action) -> Result<()> {
         self.note(action.f(), Value::from(action.value()))?;
         self.injecting = Some((action.f(), self.world.now()));
-        self.is_disturbed |= matches!(fault_event(action.f()), FaultEvent::Begins(_));
         self.world.inject(action);
         Ok(())
     }
@@ -353,11 +349,9 @@ impl<'a> Interpreter<'a> {
         if !self.run.plan.is_simulated() {
             self.delay += Duration::from_nanos(now.0 - begin.0);
         }
-        if let FaultEvent::Ends(_) = fault_event(f) {
-            self.is_disturbed = false;
-            if self.since_change != SinceChange::Stall {
-                self.since_change = SinceChange::Healing;
-            }
+        if self.since_change != SinceChange::Stall && matches!(fault_event(f), FaultEvent::Ends(_))
+        {
+            self.since_change = SinceChange::Healing;
         }
         let (word, value, why) = match outcome {
             FaultOutcome::Installed(value) => ("installed", Value::from(value), None),
@@ -377,10 +371,12 @@ impl<'a> Interpreter<'a> {
             (unchanged, _) if !is_change(&event.f, &event.value) => unchanged,
             (_, EventType::Ok) if !is_idle(&event.f, &event.value) => SinceChange::Failures(0),
             (SinceChange::Healing, EventType::Invoke) => SinceChange::Stall,
-            (SinceChange::Failures(SUCCESSES_MIN..), _) => SinceChange::Stall,
-            (SinceChange::Failures(count), EventType::Fail | EventType::Info) => {
-                SinceChange::Failures(count + usize::from(!self.is_disturbed))
+            (unchanged, _) if self.injecting.is_some() || self.recorder.faults.any() => unchanged,
+            // A change that hangs keeps its client from trying many others.
+            (_, EventType::Info) | (SinceChange::Failures(SUCCESSES_MIN..), _) => {
+                SinceChange::Stall
             }
+            (SinceChange::Failures(count), EventType::Fail) => SinceChange::Failures(count + 1),
             (unchanged, _) => unchanged,
         };
         generator.update(&Context { time, threads: &self.clients.threads }, thread, &event);

@@ -26,12 +26,14 @@ pub fn nemesis(time: Nanos, f: &str, value: Value) -> Event {
 #[derive(Default)]
 pub struct Recorder {
     path: PathBuf,
-    out: Option<jsonl::Writer<BufWriter<File>>>,
+    out: Option<BufWriter<File>>,
+    /// The buffer for the line of an event.
+    line: String,
     /// The events so far.
     builder: Builder,
     /// The operations so far. Unfinished ones have no outcome yet.
     pub(super) counts: Counts,
-    faults: ActiveFaults,
+    pub(super) faults: ActiveFaults,
     /// What the run does after its time limit.
     phase: Option<&'static str>,
     check: Option<LiveCheck>,
@@ -42,7 +44,7 @@ impl Recorder {
     pub fn create(path: PathBuf, check: Option<LiveCheck>) -> Result<Recorder> {
         let file =
             File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
-        let out = Some(jsonl::Writer::new(BufWriter::with_capacity(1 << 16, file)));
+        let out = Some(BufWriter::with_capacity(1 << 16, file));
         Ok(Recorder { path, out, check, ..Recorder::default() })
     }
 
@@ -52,7 +54,8 @@ impl Recorder {
         event.index = self.builder.next_index();
         event.time = self.events().last().map_or(event.time, |last| last.time().max(event.time));
         if let Some(out) = &mut self.out {
-            out.event(&event).with_context(|| format!("cannot write {}", self.path.display()))?;
+            let written = jsonl::write_event(out, &event, &mut self.line);
+            written.with_context(|| format!("cannot write {}", self.path.display()))?;
         }
         self.builder.push(event.clone()).context("the recorded history is not well-formed")?;
         match (event.process, event.kind) {
@@ -92,7 +95,7 @@ impl Recorder {
     /// Flushes everything recorded so far to the file, so that it survives a crash.
     pub fn flush(&mut self) -> Result<()> {
         let Some(out) = &mut self.out else { return Ok(()) };
-        out.get_mut().flush().with_context(|| format!("cannot write {}", self.path.display()))
+        out.flush().with_context(|| format!("cannot write {}", self.path.display()))
     }
 
     /// Completes the file and returns the history.

@@ -3,7 +3,8 @@
 //!
 //! The logs are read in parts of one or a few. A client assigns itself a part and polls. If
 //! nothing comes although messages are missing, another part gets its turn, and any client
-//! continues later at the same offsets.
+//! continues later at the same offsets. Then the logs are read again from where the load stopped,
+//! because a read from the beginning cannot stand in for a consumer that is stuck there.
 
 use super::{Message, messages, poll, sent};
 use crate::finale::{FinalPhase, Progress, Task};
@@ -23,6 +24,9 @@ struct Reader {
     next: BTreeMap<Value, i64>,
     /// The messages that were acknowledged or read before but have not come: log and message.
     missing: BTreeSet<(Value, Value)>,
+    /// The first message that the load did not poll on this node, for each log that it began to
+    /// read there: the offset at which the consumer stopped, and the message.
+    unread: BTreeMap<Value, (i64, Value)>,
     /// The client that has assigned itself these logs.
     client: Option<Process>,
     /// The number of polls in a row that were empty, or only repeated messages.
@@ -33,13 +37,26 @@ struct Reader {
 /// are read together.
 pub(super) fn finale(main: Events<'_>, part: usize, nodes: &[NodeId]) -> FinalPhase {
     let mut logs: BTreeMap<Value, BTreeSet<(Value, Value)>> = BTreeMap::new();
+    let (mut placed, mut stops) = (BTreeMap::new(), BTreeMap::new());
     // Only the logs that were used: nodes may refuse to read empty ones.
     for event in main.iter().filter(|event| event.kind() == EventType::Ok) {
         let polled = messages(event.value()).map(|message| (message.key, message.value));
         for (key, value) in sent(event.value()).map(|(key, value, _)| (key, value)).chain(polled) {
             logs.entry(key.clone()).or_default().insert((key.clone(), value.clone()));
         }
+        for Message { key, offset, value, is_sent } in messages(event.value()) {
+            placed.insert((key, offset), value);
+            if !is_sent {
+                let stop = stops.entry((event.node().unwrap_or_default(), key)).or_insert(0);
+                *stop = offset.saturating_add(1).max(*stop);
+            }
+        }
     }
+    let unread = |node: &NodeId, key: &Value| {
+        let stop = *stops.get(&(node.to_string().as_str(), key))?;
+        let (_, value) = placed.range((key, stop)..=(key, i64::MAX)).next()?;
+        Some((key.clone(), (stop, (*value).clone())))
+    };
     // A crashed transaction has committed if one of its messages was read.
     for event in main.iter().filter(|event| event.kind() == EventType::Info) {
         let all = || sent(event.value()).map(|(key, value, _)| (key.clone(), value.clone()));
@@ -56,6 +73,7 @@ pub(super) fn finale(main: Events<'_>, part: usize, nodes: &[NodeId]) -> FinalPh
             node: *node,
             next: part.iter().map(|(key, _)| (key.clone(), 0)).collect(),
             missing: part.iter().flat_map(|(_, messages)| messages.clone()).collect(),
+            unread: part.iter().filter_map(|(key, _)| unread(node, key)).collect(),
             client: None,
             empty: 0,
         }) as Box<dyn Task>
@@ -93,7 +111,14 @@ impl Task for Reader {
         match self.empty {
             0 => Progress::New,
             1..EMPTY_POLLS => Progress::Partial,
-            _ if self.missing.is_empty() => Progress::Complete,
+            _ if self.missing.is_empty() && self.unread.is_empty() => Progress::Complete,
+            _ if self.missing.is_empty() => {
+                let unread = std::mem::take(&mut self.unread).into_iter();
+                (self.next, self.missing) =
+                    unread.map(|(key, (stop, value))| ((key.clone(), stop), (key, value))).unzip();
+                self.client = None;
+                Progress::New
+            }
             _ => {
                 self.client = None;
                 Progress::Same

@@ -228,12 +228,43 @@ fn the_readers_of_a_feed_go_on_from_their_positions() {
         Some(_) => Some(Value::list(vec![])),
         None => Some(Value::object([("event", Value::Int(7)), ("position", Value::Int(2))])),
     });
-    let load = [Invocation::new("append"), Invocation::new("poll").value(1).at(NodeId(1))];
-    let (mut load, setup) = (load.into_iter(), Setup::clients(2));
+    let poll = |after| Invocation::new("poll").value(after).at(NodeId(1));
+    // Another reader of the node polls last, and is not behind.
+    let load = [Invocation::new("append"), poll(1), poll(2)];
+    let (mut load, setup) = (load.into_iter(), Setup::clients(3));
     let main = simulate(&mut from_fn(move |_, _| load.next()), &setup, &mut feed);
     let mut finale = construct("feed", &[], &[NodeId(1)]).finale(recorded(&main).events());
     let events = simulate(&mut finale, &setup, &mut feed);
     assert_eq!(events[events.len() - 2].value, 1.into());
+}
+
+#[test]
+fn the_consumers_of_a_log_go_on_from_their_offsets() {
+    let json = |text: &str| Value::from_json(text).unwrap();
+    for is_stuck in [false, true] {
+        let mut polls = [r#"{"a":[[0,7]]}"#, r#"{"a":[[0,7],[1,8]]}"#].into_iter();
+        let mut next = polls.next();
+        let mut log = Answers(|sent: &Invocation| match sent.f.as_str() {
+            "poll" => Some(json(&format!(r#"[["poll",{}]]"#, next.take().unwrap_or("{}")))),
+            f => {
+                if f == "assign" {
+                    let rest = (sent.value == json(r#"{"a":1}"#) && !is_stuck)
+                        .then_some(r#"{"a":[[1,8]]}"#);
+                    next = polls.next().or(rest);
+                }
+                Some(sent.value.clone())
+            }
+        });
+        let send =
+            Invocation::new("send").value(json(r#"[["send","a",[0,7]],["send","a",[1,8]]]"#));
+        let mut load = [send, Invocation::new("poll").at(NodeId(1))].into_iter();
+        let setup = Setup { operations_max: 50, ..Setup::clients(1) };
+        let main = simulate(&mut from_fn(move |_, _| load.next()), &setup, &mut log);
+        let mut finale = construct("log", &[], &[NodeId(1)]).finale(recorded(&main).events());
+        let events = simulate(&mut finale, &setup, &mut log);
+        let resumed = events.iter().filter(|it| it.value == json(r#"{"a":1}"#)).count() / 2;
+        assert!(resumed > 0 && (resumed > 1) == is_stuck, "{resumed}");
+    }
 }
 
 /// A database that succeeds with the results of a function, and fails if there is none.

@@ -5,46 +5,20 @@ use crate::value::{Value, write_json, write_string};
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
-/// Writes events one by one. It does not buffer across events: wrap slow outputs in a
-/// [`BufWriter`](io::BufWriter).
-#[derive(Debug)]
-pub struct Writer<W> {
-    output: W,
-    line: String,
-}
-
-impl<W: Write> Writer<W> {
-    /// Returns a writer to `output`.
-    pub fn new(output: W) -> Writer<W> {
-        Writer { output, line: String::new() }
-    }
-
-    /// Writes one event as one line, in one call to the output.
-    pub fn event(&mut self, event: &Event) -> io::Result<()> {
-        self.line.clear();
-        line(&mut self.line, event).map_err(io::Error::other)?;
-        self.output.write_all(self.line.as_bytes())
-    }
-
-    /// Flushes the output and returns it.
-    pub fn finish(mut self) -> io::Result<W> {
-        self.output.flush()?;
-        Ok(self.output)
-    }
-
-    /// Returns the output.
-    pub fn get_mut(&mut self) -> &mut W {
-        &mut self.output
-    }
+/// Writes one event as one line, in one call to the output. Reuse `buffer` for the next event.
+pub fn write_event(output: &mut impl Write, event: &Event, buffer: &mut String) -> io::Result<()> {
+    buffer.clear();
+    line(buffer, event).map_err(io::Error::other)?;
+    output.write_all(buffer.as_bytes())
 }
 
 /// Writes a whole history, or any other events.
 pub fn write(output: impl Write, events: impl IntoIterator<Item: Into<Event>>) -> io::Result<()> {
-    let mut writer = Writer::new(io::BufWriter::new(output));
+    let (mut output, mut buffer) = (io::BufWriter::new(output), String::new());
     for event in events {
-        writer.event(&event.into())?;
+        write_event(&mut output, &event.into(), &mut buffer)?;
     }
-    writer.finish().map(drop)
+    output.flush()
 }
 
 fn line(out: &mut String, event: &Event) -> std::fmt::Result {

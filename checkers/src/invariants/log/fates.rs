@@ -7,7 +7,7 @@ use super::steps::{Message, Step, Steps, assigned_logs};
 use super::{describe, name};
 use crate::history::{EventType, OpIndex, OpView};
 use crate::linearizable::describe::counted;
-use crate::{FxSet, final_phase, transactions};
+use crate::{FxMap, final_phase, transactions};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The known facts about a log.
@@ -97,27 +97,44 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     }
 }
 
-/// Names a node that never returned an acknowledged message, although the final phase of a run has
-/// waited for all. Otherwise, a poll at another node or before that phase would be enough.
+/// Names a node that did not return a committed message, although the final phase of a run has
+/// waited for all. Otherwise, a poll at another node, before that phase or from an earlier offset
+/// would be enough.
 pub(super) fn stalled(steps: &Steps<'_>) -> Option<String> {
     let history = steps.history;
     let begin = final_phase::complete(history).filter(|_| history.is_run())?.index;
-    let mut due: BTreeMap<&str, (BTreeSet<u32>, FxSet<u32>)> = BTreeMap::new();
+    // For each node, the last `assign` of each log, and the last poll of each message.
+    let mut due: BTreeMap<&str, (FxMap<u32, _>, FxMap<u32, _>)> = BTreeMap::new();
     for op in history.ops().filter(|op| op.invoke.index > begin && op.f().as_str() == "assign") {
-        let logs = assigned_logs(op.input()).filter_map(|(log, _)| steps.known_key(log));
+        let logs = assigned_logs(op.input());
+        let logs = logs.filter_map(|(log, at)| Some((steps.known_key(log)?, (at, op.position))));
         due.entry(op.invoke.node()?).or_default().0.extend(logs);
     }
-    for step in steps.polled.iter().filter(|step| steps.op(step.txn).invoke.index > begin) {
-        due.entry(steps.op(step.txn).invoke.node()?).or_default().1.insert(step.message);
+    for step in &steps.polled {
+        let op = steps.op(step.txn);
+        if op.invoke.index > begin {
+            due.entry(op.invoke.node()?).or_default().1.insert(step.message, op.position);
+        }
     }
-    let is_due =
-        |it: &Message<'_>| it.sender.is_some_and(|it| steps.op(it).outcome == EventType::Ok);
-    let mut messages = steps.messages.iter().zip(0..).filter(|(it, _)| is_due(it));
+    let is_due = |txn: u32| match steps.op(txn).outcome {
+        EventType::Info => steps.txns[txn as usize].first_seen.is_some_and(|seen| seen < begin),
+        outcome => outcome == EventType::Ok,
+    };
+    let mut messages =
+        steps.messages.iter().zip(0..).filter(|(it, _)| it.sender.is_some_and(is_due));
     messages.find_map(|(message, number)| {
-        let mut nodes = due.iter().filter(|(_, (logs, _))| logs.contains(&message.key));
-        let (node, _) = nodes.find(|(_, (_, polled))| !polled.contains(&number))?;
-        let message = describe(steps, number);
-        Some(format!("no poll at {node} returned message {message} {}", final_phase::TOO_LATE))
+        due.iter().find_map(|(node, (logs, polled))| {
+            let (start, assigned) = logs.get(&message.key)?;
+            let from = match polled.get(&number) {
+                None => String::new(),
+                Some(at) if at < assigned && message.only_offset()? >= start.as_int()? => {
+                    format!(" from offset {start}")
+                }
+                Some(_) => return None,
+            };
+            let (message, late) = (describe(steps, number), final_phase::TOO_LATE);
+            Some(format!("no poll at {node}{from} returned message {message} {late}"))
+        })
     })
 }
 

@@ -14,6 +14,7 @@ use quorate_workloads::generator::Invocation;
 use std::collections::BTreeMap;
 
 const SECOND: u64 = 1_000_000_000;
+const TIMEOUT: u64 = 2 * SECOND + 1;
 const N1: NodeId = NodeId(1);
 
 struct Slow {
@@ -36,6 +37,8 @@ impl World for Slow {
             Outcome::Answered(Response::Kv(kv::Response::Done))
         } else if is_answered {
             Outcome::Answered(Response::Kv(kv::Response::Value { value: 0.into() }))
+        } else if latency == TIMEOUT {
+            Outcome::Unknown("no answer in time".to_owned())
         } else {
             Outcome::Refused("no leader".to_owned())
         };
@@ -148,6 +151,7 @@ fn the_load_continues_until_a_change_succeeds() {
         (|request| (1, request < 20), &healed, 45..46, true),
         (|request| (1, request < 20), &lasting, 15..16, false),
         (|request| (1, request < 20), &None, 40..41, true),
+        (|it| if it < 20 { (1, true) } else { (TIMEOUT, false) }, &None, 40..43, true),
         (|request| (1, request < 90), &None, 10..11, false),
     ] {
         let events = record(answer, |interpreter| {

@@ -207,7 +207,16 @@ fn mask(error: &mut serde_json::Value) {
     match error {
         serde_json::Value::String(text) => *text = secret::mask(text),
         serde_json::Value::Array(parts) => parts.iter_mut().for_each(mask),
-        serde_json::Value::Object(parts) => parts.values_mut().for_each(mask),
+        serde_json::Value::Object(parts) => {
+            parts.values_mut().for_each(mask);
+            *parts =
+                std::mem::take(parts).into_iter().map(|it| (secret::mask(&it.0), it.1)).collect();
+        }
+        serde_json::Value::Number(number)
+            if secret::mask(&number.to_string()) != number.to_string() =>
+        {
+            *error = secret::mask(&number.to_string()).into();
+        }
         _ => {}
     }
 }
@@ -457,6 +466,13 @@ mod tests {
         }
         let (requested, done) = (r#"[["append",1,5]]"#, r#"[["append",71,5]]"#);
         assert_eq!(with_keys(&json(requested), json(done)), json(requested));
+    }
+
+    #[test]
+    fn passwords_are_masked_in_all_parts_of_an_error() {
+        secret::hide("password=7391551");
+        let reply = parse(r#"{"type":"fail","error":{"7391551":["7391551",7391551]}}"#).unwrap();
+        assert!(!reply.fields["error"].to_string().contains("7391551"));
     }
 
     #[test]

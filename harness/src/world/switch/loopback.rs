@@ -8,6 +8,7 @@
 //! The requests are those of `ip link set lo up` and `ip address`; `rtnetlink(7)` describes their
 //! format.
 
+use nix::libc;
 use nix::sys::socket::{
     AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType, recv, sendto, socket,
 };
@@ -15,39 +16,31 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::AsRawFd;
 
-const NEW_LINK: u16 = 16;
-const NEW_ADDRESS: u16 = 20;
-const DELETE_ADDRESS: u16 = 21;
-
 /// The index of the loopback device, which is the first device of every namespace.
 const DEVICE: i32 = 1;
 
 /// Enables the loopback device in the namespace of the current thread, with 127.0.0.1 as its only
 /// address.
 pub(super) fn set_up() -> io::Result<()> {
-    request(NEW_LINK, &up())?;
-    request(NEW_ADDRESS, &localhost(32))?;
-    request(DELETE_ADDRESS, &localhost(8))?;
+    request(libc::RTM_NEWLINK, &up())?;
+    request(libc::RTM_NEWADDR, &localhost(32))?;
+    request(libc::RTM_DELADDR, &localhost(8))?;
     // Otherwise the kernel drops packets from such addresses that arrive over a network.
     std::fs::write("/proc/sys/net/ipv4/conf/all/route_localnet", "1")
 }
 
 /// Returns the request that sets the device's flag `IFF_UP`.
 fn up() -> Vec<u8> {
-    const UP: u32 = 1;
-    let (flags, change) = (UP.to_ne_bytes(), UP.to_ne_bytes());
+    let (flags, change) = (libc::IFF_UP.to_ne_bytes(), libc::IFF_UP.to_ne_bytes());
     [[0; 4], DEVICE.to_ne_bytes(), flags, change].concat()
 }
 
 /// Returns the request for the address 127.0.0.1 with this prefix length.
 fn localhost(prefix: u8) -> Vec<u8> {
-    const IPV4: u8 = 2;
-    const THIS_HOST: u8 = 254;
     const LENGTH: u16 = 8;
-    const LOCAL: u16 = 2;
-    let mut message = vec![IPV4, prefix, 0, THIS_HOST];
+    let mut message = vec![libc::AF_INET as u8, prefix, 0, libc::RT_SCOPE_HOST];
     message.extend(DEVICE.to_ne_bytes());
-    message.extend([LENGTH.to_ne_bytes(), LOCAL.to_ne_bytes()].concat());
+    message.extend([LENGTH.to_ne_bytes(), libc::IFA_LOCAL.to_ne_bytes()].concat());
     message.extend(Ipv4Addr::LOCALHOST.octets());
     message
 }
