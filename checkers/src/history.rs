@@ -37,8 +37,8 @@ mod refusals;
 mod tables;
 
 pub(crate) use declarations::{
-    EXCERPT, INHERITED, INITIAL, ORIGINAL_INDEX, ORIGINAL_PROCESS, ORIGINAL_TIME, REAL_TIME, TIES,
-    set_field,
+    EXCERPT, FROM_START, INHERITED, INITIAL, ORIGINAL_INDEX, ORIGINAL_PROCESS, ORIGINAL_TIME,
+    REAL_TIME, TIES, set_field,
 };
 pub use error::HistoryError;
 pub use event_view::{EventIter, EventView, Events};

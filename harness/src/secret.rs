@@ -9,6 +9,7 @@ use crate::sync::locked;
 use crate::text;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use reqwest::Url;
+use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Mutex;
@@ -71,6 +72,22 @@ fn password_of_login(argument: &str) -> Option<String> {
     let (login, _) = argument.trim_start_matches("ssh:").rsplit_once('@')?;
     let (_, password) = login.split_once(':').filter(|(user, _)| !user.contains('/'))?;
     (!password.is_empty() && !login.contains("://")).then(|| password.to_owned())
+}
+
+/// Masks the passwords in all parts of an error. Drivers often quote their URL.
+pub(crate) fn mask_error(error: &mut Json) {
+    match error {
+        Json::String(text) => *text = mask(text),
+        Json::Array(parts) => parts.iter_mut().for_each(mask_error),
+        Json::Object(parts) => {
+            parts.values_mut().for_each(mask_error);
+            *parts = std::mem::take(parts).into_iter().map(|it| (mask(&it.0), it.1)).collect();
+        }
+        Json::Number(it) if mask(&it.to_string()) != it.to_string() => {
+            *error = mask(&it.to_string()).into();
+        }
+        _ => {}
+    }
 }
 
 /// Replaces the known passwords in the output of a node or a client, whatever surrounds them.

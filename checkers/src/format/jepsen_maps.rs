@@ -175,6 +175,7 @@ pub(super) fn assemble(
     options: Options,
     mut notes: Notes,
 ) -> ParseResult<ParsedHistory> {
+    order::check_marks(&mut drafts);
     unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
     order::shift_times(&mut drafts, &mut notes);

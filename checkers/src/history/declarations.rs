@@ -16,7 +16,7 @@ pub(crate) const TIES: &str = "arbitrary-ties";
 pub(crate) const EXCERPT: &str = "excerpt";
 /// The field that shows that a history is complete, although its indices begin late or have gaps.
 /// It holds the number of events, so that it does not apply to a part that `grep` leaves.
-const FROM_START: &str = "from-start";
+pub(crate) const FROM_START: &str = "from-start";
 /// The field of any event that had another index in its file, or in a longer history.
 pub(crate) const ORIGINAL_INDEX: &str = "original-index";
 /// The field with the process that an invocation had in its file, if the reader gave it another.

@@ -86,7 +86,8 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
 /// Names a kind of operation that often failed in the load, and never succeeded there.
 fn never_succeeded(history: &History) -> Option<&'static str> {
     let end = final_phase::begin(history).map(|event| event.index);
-    let is_empty = |result: &Value| result.is_null() || result.is_empty_collection();
+    let is_empty =
+        |result: &Value| result.is_null() || result.is_empty_collection() || *result == 0.into();
     // Without changes, there is nothing to read.
     history.ops().find(is_change)?;
     let found = KINDS.iter().find(|(_, is_kind)| {
@@ -95,7 +96,9 @@ fn never_succeeded(history: &History) -> Option<&'static str> {
         let failures = ops.try_fold(0, |failures, op| match op.output() {
             Some(result) if op.f().as_str() == "read" => is_empty(result).then_some(failures),
             Some(result) => is_idle(op.f(), result).then_some(failures),
-            None => Some(failures + 1),
+            None if op.outcome == EventType::Fail => Some(failures + 1),
+            // An operation that hangs keeps its client from trying many others.
+            None => Some(failures + 2),
         });
         failures >= Some(SUCCESSES_MIN)
     });
@@ -114,7 +117,7 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     let mut late = changes().filter(|op| op.end().is_none_or(|it| it > healed.index));
     if changed >= Some(healed.time()) {
         return None;
-    } else if late.all(|op| op.f().as_str() == "txn" && op.outcome == EventType::Ok) {
+    } else if last.f().as_str() == "txn" && late.all(|op| op.outcome == EventType::Ok) {
         let why = "the last changes had no effect, and the workload had no more to try; for \
                    `closed-predicate`, raise its option `rows`";
         return Some(why.to_owned());
@@ -262,6 +265,7 @@ mod tests {
             ("add", "-1", "1", false),
             ("append", r#"{"event":1,"expected":0}"#, r#"{"event":2}"#, false),
             ("read", "null", "null", false),
+            ("read", "null", "0", false),
             ("read", "null", "1", true),
             ("view", "7", "0", false),
             ("view", "7", "8", true),
@@ -274,7 +278,7 @@ mod tests {
 
     #[test]
     fn a_final_read_does_not_stand_in_for_those_of_the_load() {
-        let mut events = vec![op("read", "null", Some("fail")); 20];
+        let mut events = vec![op("read", "null", Some("info")); 10];
         assert_eq!(never_succeeded(&history(&events)), None, "a storm only reads");
         events.push(op("write", "1", Some("ok")));
         events.extend([phase(final_phase::FINAL_PHASE), op("read", "1", Some("ok"))]);
@@ -283,15 +287,21 @@ mod tests {
 
     #[test]
     fn a_load_without_changes_left_does_not_blame_the_database() {
-        for last in ["write", "read"] {
+        let (insert, delete) = (r#"[["insert",1,1]]"#, r#"[["r",1,null],["delete",1,null]]"#);
+        for (f, first, last, outcome, is_used_up) in [
+            ("txn", insert, insert, Some("fail"), false),
+            ("txn", insert, delete, Some("ok"), true),
+            ("txn", insert, insert, None, true),
+            ("write", "1", "2", None, false),
+        ] {
             let events = [
-                op("write", "1", Some("fail")),
+                op(f, first, Some("fail")),
                 phase(final_phase::LOAD_CONTINUED),
-                op(last, "2", Some("fail")),
+                op(f, last, outcome),
                 phase(final_phase::FINAL_PHASE),
             ];
             let why = stalled_changes(&history(&events)).unwrap();
-            assert_eq!(why.contains("no more to try"), last == "read");
+            assert_eq!(why.contains("no more to try"), is_used_up);
         }
     }
 

@@ -50,7 +50,7 @@ type Observer<'a> = &'a mut dyn FnMut(&State<'_>, &Recorder) -> Result<()>;
 /// What has happened since a change last succeeded.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SinceChange {
-    /// This many changes have failed while there was no fault.
+    /// This many changes have failed or had no effect while there was no fault.
     Failures(usize),
     /// A fault was healed.
     Healing,
@@ -376,7 +376,9 @@ impl<'a> Interpreter<'a> {
             (_, EventType::Info) | (SinceChange::Failures(SUCCESSES_MIN..), _) => {
                 SinceChange::Stall
             }
-            (SinceChange::Failures(count), EventType::Fail) => SinceChange::Failures(count + 1),
+            (SinceChange::Failures(count), EventType::Fail | EventType::Ok) => {
+                SinceChange::Failures(count + 1)
+            }
             (unchanged, _) => unchanged,
         };
         generator.update(&Context { time, threads: &self.clients.threads }, thread, &event);

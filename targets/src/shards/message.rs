@@ -23,80 +23,27 @@ pub type Votes = Vec<(NodeId, bool)>;
 /// A message between nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
+#[expect(missing_docs, reason = "the description of each message covers its fields")]
 pub enum Message {
-    /// Asks a participant to execute its part and to vote.
-    Prepare {
-        /// The transaction.
-        txn: TxnId,
-        /// The participant's operations.
-        ops: Part,
-        /// All participants.
-        participants: BTreeSet<NodeId>,
-        /// The coordinator knows the outcomes of its transactions below this number.
-        settled: u64,
-    },
+    /// Asks a participant to execute its part and to vote. The coordinator knows the outcomes of
+    /// its transactions below the number `settled`.
+    Prepare { txn: TxnId, ops: Part, participants: BTreeSet<NodeId>, settled: u64 },
     /// A participant's vote.
-    Vote {
-        /// The transaction.
-        txn: TxnId,
-        /// The vote.
-        vote: Vote,
-    },
+    Vote { txn: TxnId, vote: Vote },
     /// The outcome of a transaction.
-    Decide {
-        /// The transaction.
-        txn: TxnId,
-        /// Whether it commits.
-        commit: bool,
-    },
+    Decide { txn: TxnId, commit: bool },
     /// An acknowledgement: the sender has the commit on disk, and will not ask for it.
-    Done {
-        /// The transaction.
-        txn: TxnId,
-    },
+    Done { txn: TxnId },
     /// Asks for the outcome; the sender has voted yes and does not know it.
-    QueryOutcome {
-        /// The transaction.
-        txn: TxnId,
-    },
+    QueryOutcome { txn: TxnId },
     /// Phase 1a of a ballot: asks for a promise and for the accepted votes.
-    StartBallot {
-        /// The transaction.
-        txn: TxnId,
-        /// The new ballot.
-        ballot: Ballot,
-        /// All participants.
-        participants: BTreeSet<NodeId>,
-    },
+    StartBallot { txn: TxnId, ballot: Ballot, participants: BTreeSet<NodeId> },
     /// Phase 1b: the sender will accept nothing below this ballot.
-    Promise {
-        /// The transaction.
-        txn: TxnId,
-        /// The ballot of the `StartBallot`.
-        ballot: Ballot,
-        /// The votes that it has accepted, with their ballots.
-        accepted: Vec<(NodeId, Ballot, bool)>,
-    },
-    /// Phase 2a: asks to accept these votes.
-    Accept {
-        /// The transaction.
-        txn: TxnId,
-        /// The ballot.
-        ballot: Ballot,
-        /// All participants.
-        participants: BTreeSet<NodeId>,
-        /// The votes of some or all participants.
-        votes: Votes,
-    },
+    Promise { txn: TxnId, ballot: Ballot, accepted: Vec<(NodeId, Ballot, bool)> },
+    /// Phase 2a: asks to accept these votes, of some or all participants.
+    Accept { txn: TxnId, ballot: Ballot, participants: BTreeSet<NodeId>, votes: Votes },
     /// Phase 2b: the votes are accepted and on disk.
-    Accepted {
-        /// The transaction.
-        txn: TxnId,
-        /// The ballot.
-        ballot: Ballot,
-        /// The accepted votes.
-        votes: Votes,
-    },
+    Accepted { txn: TxnId, ballot: Ballot, votes: Votes },
 }
 
 /// The vote of a participant.

@@ -10,39 +10,18 @@ pub struct Token(pub u64);
 
 /// An event that a client or the test can observe.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the description of each event covers its fields")]
 pub enum Output<R> {
     /// The node answered a request.
-    Response {
-        /// The request.
-        token: Token,
-        /// The node.
-        node: NodeId,
-        /// The response.
-        response: R,
-    },
+    Response { token: Token, node: NodeId, response: R },
     /// Connection refused: the node was down. The request had no effect and never will.
-    Refused {
-        /// The request.
-        token: Token,
-        /// The node.
-        node: NodeId,
-    },
+    Refused { token: Token, node: NodeId },
     /// Connection lost: the node died before it answered. The request may have had an effect.
-    Lost {
-        /// The request.
-        token: Token,
-        /// The node.
-        node: NodeId,
-    },
+    Lost { token: Token, node: NodeId },
     /// An alarm went off.
     Wake(u64),
     /// A node has stopped by itself or failed to start.
-    Stopped {
-        /// The node.
-        node: NodeId,
-        /// The reason, as text.
-        why: String,
-    },
+    Stopped { node: NodeId, why: String },
 }
 
 /// A message in transit. Nodes are indexes from 0.

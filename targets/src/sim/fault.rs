@@ -7,68 +7,30 @@ use crate::node::NodeId;
 
 /// A fault or its repair. Each takes effect immediately, in virtual time.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the description of each fault covers its fields")]
 pub enum Fault {
     /// Cuts, holds or opens the link from one node to another. The opposite direction is a link
     /// of its own.
-    Gate {
-        /// The sender.
-        from: NodeId,
-        /// The receiver.
-        to: NodeId,
-        /// The new state of the link.
-        gate: Gate,
-    },
+    Gate { from: NodeId, to: NodeId, gate: Gate },
     /// Opens all links.
     OpenAll,
     /// Changes the behaviour of a link.
-    Link {
-        /// The sender.
-        from: NodeId,
-        /// The receiver.
-        to: NodeId,
-        /// The new behaviour.
-        link: Link,
-    },
+    Link { from: NodeId, to: NodeId, link: Link },
     /// Kills the process (SIGKILL). Its writes are in the operating system's cache and reach the
     /// disk, so they also survive a later power failure.
-    Kill {
-        /// The node.
-        node: NodeId,
-    },
+    Kill { node: NodeId },
     /// Cuts the power: unsynced writes are lost according to the disk's behaviour.
-    PowerOff {
-        /// The node.
-        node: NodeId,
-    },
+    PowerOff { node: NodeId },
     /// Starts a node that is down, from the records on its disk.
-    Start {
-        /// The node.
-        node: NodeId,
-    },
+    Start { node: NodeId },
     /// Pauses the process (SIGSTOP): inputs are queued, and timers fire late.
-    Pause {
-        /// The node.
-        node: NodeId,
-    },
+    Pause { node: NodeId },
     /// Resumes the process (SIGCONT).
-    Resume {
-        /// The node.
-        node: NodeId,
-    },
+    Resume { node: NodeId },
     /// Changes the error of a clock. Drift also affects timers.
-    Clock {
-        /// The node.
-        node: NodeId,
-        /// The fault.
-        fault: ClockFault,
-    },
+    Clock { node: NodeId, fault: ClockFault },
     /// Changes the behaviour of a disk: slow, stuck, full, failing, or healthy again.
-    Disk {
-        /// The node.
-        node: NodeId,
-        /// The new behaviour.
-        disk: DiskBehaviour,
-    },
+    Disk { node: NodeId, disk: DiskBehaviour },
 }
 
 /// Whether a fault was applied.

@@ -16,6 +16,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// After this many empty polls in a row, a client has read everything that it can see.
 const EMPTY_POLLS: u32 = 3;
+/// The maximum number of offsets from which a log is read again on one node.
+const STOPS_MAX: usize = 4;
+
+/// Some messages, each with its log.
+type Messages = BTreeSet<(Value, Value)>;
+/// The first offset to read in each log, and the messages that must come from there on.
+type Resumed = (BTreeMap<Value, i64>, Messages);
 
 /// Reads a part of the logs on one node.
 struct Reader {
@@ -23,10 +30,9 @@ struct Reader {
     /// The next offset to read in each log.
     next: BTreeMap<Value, i64>,
     /// The messages that were acknowledged or read before but have not come: log and message.
-    missing: BTreeSet<(Value, Value)>,
-    /// The first message that the load did not poll on this node, for each log that it began to
-    /// read there: the offset at which the consumer stopped, and the message.
-    unread: BTreeMap<Value, (i64, Value)>,
+    missing: Messages,
+    /// The further reads, each from the offset of a consumer of the load.
+    resumed: Vec<Resumed>,
     /// The client that has assigned itself these logs.
     client: Option<Process>,
     /// The number of polls in a row that were empty, or only repeated messages.
@@ -36,27 +42,14 @@ struct Reader {
 /// Returns the final phase after a main phase with these events. `part` is the number of logs that
 /// are read together.
 pub(super) fn finale(main: Events<'_>, part: usize, nodes: &[NodeId]) -> FinalPhase {
-    let mut logs: BTreeMap<Value, BTreeSet<(Value, Value)>> = BTreeMap::new();
-    let (mut placed, mut stops) = (BTreeMap::new(), BTreeMap::new());
+    let mut logs: BTreeMap<Value, Messages> = BTreeMap::new();
     // Only the logs that were used: nodes may refuse to read empty ones.
     for event in main.iter().filter(|event| event.kind() == EventType::Ok) {
         let polled = messages(event.value()).map(|message| (message.key, message.value));
         for (key, value) in sent(event.value()).map(|(key, value, _)| (key, value)).chain(polled) {
             logs.entry(key.clone()).or_default().insert((key.clone(), value.clone()));
         }
-        for Message { key, offset, value, is_sent } in messages(event.value()) {
-            placed.insert((key, offset), value);
-            if !is_sent {
-                let stop = stops.entry((event.node().unwrap_or_default(), key)).or_insert(0);
-                *stop = offset.saturating_add(1).max(*stop);
-            }
-        }
     }
-    let unread = |node: &NodeId, key: &Value| {
-        let stop = *stops.get(&(node.to_string().as_str(), key))?;
-        let (_, value) = placed.range((key, stop)..=(key, i64::MAX)).next()?;
-        Some((key.clone(), (stop, (*value).clone())))
-    };
     // A crashed transaction has committed if one of its messages was read.
     for event in main.iter().filter(|event| event.kind() == EventType::Info) {
         let all = || sent(event.value()).map(|(key, value, _)| (key.clone(), value.clone()));
@@ -64,7 +57,7 @@ pub(super) fn finale(main: Events<'_>, part: usize, nodes: &[NodeId]) -> FinalPh
             all().for_each(|it| _ = logs.entry(it.0.clone()).or_default().insert(it));
         }
     }
-    let logs: Vec<_> = logs.into_iter().collect();
+    let (logs, stops) = (Vec::from_iter(logs), Stops::of(main));
     let parts: Vec<_> = logs.chunks(part).collect();
     let reader = |(number, node): (usize, &NodeId)| {
         // Each node starts with another part, so that every log is read as soon as possible.
@@ -73,13 +66,62 @@ pub(super) fn finale(main: Events<'_>, part: usize, nodes: &[NodeId]) -> FinalPh
             node: *node,
             next: part.iter().map(|(key, _)| (key.clone(), 0)).collect(),
             missing: part.iter().flat_map(|(_, messages)| messages.clone()).collect(),
-            unread: part.iter().filter_map(|(key, _)| unread(node, key)).collect(),
+            resumed: (0..STOPS_MAX).filter_map(|rank| stops.resume(*node, part, rank)).collect(),
             client: None,
             empty: 0,
         }) as Box<dyn Task>
     };
     let all = nodes.iter().cycle().take(nodes.len() * parts.len());
     FinalPhase::new(vec![all.enumerate().map(reader).collect()])
+}
+
+/// Where the consumers of the load stopped.
+struct Stops<'a> {
+    /// The next offsets of the consumers, by node and log.
+    next: BTreeMap<(&'a str, &'a Value), BTreeSet<i64>>,
+    /// The known offsets, by log and message.
+    offsets: BTreeMap<(&'a Value, &'a Value), i64>,
+}
+
+impl<'a> Stops<'a> {
+    fn of(main: Events<'a>) -> Self {
+        let mut stops = Stops { next: BTreeMap::new(), offsets: BTreeMap::new() };
+        let mut consumers: BTreeMap<Process, BTreeMap<(&str, &Value), i64>> = BTreeMap::new();
+        for event in main.iter().filter(|event| event.kind() == EventType::Ok) {
+            let own = consumers.entry(event.process()).or_default();
+            if event.f().as_str() == "assign" {
+                own.retain(|(_, key), _| event.value().items_or_self().contains(*key));
+            }
+            for Message { key, offset, value, is_sent } in messages(event.value()) {
+                stops.offsets.insert((key, value), offset);
+                let place = (event.node().unwrap_or_default(), key);
+                own.extend((!is_sent).then_some((place, offset.saturating_add(1))));
+            }
+        }
+        for event in main.iter().filter(|event| event.kind() == EventType::Info) {
+            consumers.remove(&event.process());
+        }
+        for (place, next) in consumers.into_values().flatten() {
+            stops.next.entry(place).or_default().insert(next);
+        }
+        stops
+    }
+
+    /// Returns a read of these logs from their stops of this rank, unless nothing follows them.
+    fn resume(&self, node: NodeId, logs: &[(Value, Messages)], rank: usize) -> Option<Resumed> {
+        let (node, mut read) = (node.to_string(), Resumed::default());
+        for (key, all) in logs {
+            let stops = self.next.get(&(node.as_str(), key));
+            let Some(&stop) = stops.and_then(|it| it.iter().nth(rank)) else { continue };
+            // Without an offset, it was never polled, so it follows all stops.
+            let follows = |value| self.offsets.get(&(key, value)).is_none_or(|at| *at >= stop);
+            for message in all.iter().filter(|(_, value)| follows(value)) {
+                read.0.insert(key.clone(), stop);
+                read.1.insert(message.clone());
+            }
+        }
+        (!read.1.is_empty()).then_some(read)
+    }
 }
 
 impl Task for Reader {
@@ -111,12 +153,9 @@ impl Task for Reader {
         match self.empty {
             0 => Progress::New,
             1..EMPTY_POLLS => Progress::Partial,
-            _ if self.missing.is_empty() && self.unread.is_empty() => Progress::Complete,
             _ if self.missing.is_empty() => {
-                let unread = std::mem::take(&mut self.unread).into_iter();
-                (self.next, self.missing) =
-                    unread.map(|(key, (stop, value))| ((key.clone(), stop), (key, value))).unzip();
-                self.client = None;
+                let Some(resumed) = self.resumed.pop() else { return Progress::Complete };
+                ((self.next, self.missing), self.client) = (resumed, None);
                 Progress::New
             }
             _ => {

@@ -238,33 +238,45 @@ fn the_readers_of_a_feed_go_on_from_their_positions() {
     assert_eq!(events[events.len() - 2].value, 1.into());
 }
 
-#[test]
-fn the_consumers_of_a_log_go_on_from_their_offsets() {
-    let json = |text: &str| Value::from_json(text).unwrap();
-    for is_stuck in [false, true] {
-        let mut polls = [r#"{"a":[[0,7]]}"#, r#"{"a":[[0,7],[1,8]]}"#].into_iter();
-        let mut next = polls.next();
-        let mut log = Answers(|sent: &Invocation| match sent.f.as_str() {
-            "poll" => Some(json(&format!(r#"[["poll",{}]]"#, next.take().unwrap_or("{}")))),
-            f => {
-                if f == "assign" {
-                    let rest = (sent.value == json(r#"{"a":1}"#) && !is_stuck)
-                        .then_some(r#"{"a":[[1,8]]}"#);
-                    next = polls.next().or(rest);
-                }
-                Some(sent.value.clone())
-            }
-        });
-        let send =
-            Invocation::new("send").value(json(r#"[["send","a",[0,7]],["send","a",[1,8]]]"#));
-        let mut load = [send, Invocation::new("poll").at(NodeId(1))].into_iter();
-        let setup = Setup { operations_max: 50, ..Setup::clients(1) };
-        let main = simulate(&mut from_fn(move |_, _| load.next()), &setup, &mut log);
-        let mut finale = construct("log", &[], &[NodeId(1)]).finale(recorded(&main).events());
-        let events = simulate(&mut finale, &setup, &mut log);
-        let resumed = events.iter().filter(|it| it.value == json(r#"{"a":1}"#)).count() / 2;
-        assert!(resumed > 0 && (resumed > 1) == is_stuck, "{resumed}");
+/// A log of three messages. A poll returns at most one, and the next four are empty.
+struct SlowLog {
+    next: std::collections::BTreeMap<Process, i64>,
+    polls: u32,
+}
+
+impl System for SlowLog {
+    fn latency(&mut self, _: Process, _: &Invocation) -> u64 {
+        1_000_000
     }
+
+    fn complete(&mut self, client: Process, sent: &Invocation) -> Completion {
+        let next = self.next.entry(client).or_default();
+        let mut value = sent.value.clone();
+        if sent.f.as_str() == "poll" {
+            self.polls += 1;
+            let is_due = self.polls % 5 == 1 && *next < 3;
+            let message = if is_due { format!("[{next},{next}]") } else { String::new() };
+            value = Value::from_json(&format!(r#"[["poll",{{"a":[{message}]}}]]"#)).unwrap();
+            *next += i64::from(is_due);
+        }
+        *next = sent.value.get("a").and_then(Value::as_int).unwrap_or(*next);
+        Completion { kind: EventType::Ok, value, error: None }
+    }
+}
+
+#[test]
+fn a_log_is_read_again_from_the_offset_of_each_consumer() {
+    let sends = r#"[["send","a",[0,0]],["send","a",[1,1]],["send","a",[2,2]]]"#;
+    let send = Invocation::new("send").value(Value::from_json(sends).unwrap());
+    // The clients take turns, so one gets two messages, and the other gets one.
+    let polls = std::iter::repeat_n(Invocation::new("poll").at(NodeId(1)), 11);
+    let (mut load, setup) = ([send].into_iter().chain(polls), Setup::clients(2));
+    let mut log = SlowLog { next: std::collections::BTreeMap::new(), polls: 0 };
+    let main = simulate(&mut from_fn(move |_, _| load.next()), &setup, &mut log);
+    let mut finale = construct("log", &[], &[NodeId(1)]).finale(recorded(&main).events());
+    let events = simulate(&mut finale, &setup, &mut log);
+    let polled = events.iter().flat_map(|event| quorate_workloads::log::messages(&event.value));
+    assert_eq!(Vec::from_iter(polled.map(|message| message.offset)), [0, 1, 2, 2, 1, 2]);
 }
 
 /// A database that succeeds with the results of a function, and fails if there is none.

@@ -8,7 +8,8 @@ use crate::final_phase::FINAL_PHASE;
 use crate::format::{ParseResult, syntax};
 use crate::history::EventType::Invoke;
 use crate::history::{
-    EXCERPT, EventType, INHERITED, Nanos, ORIGINAL_TIME, Process, REAL_TIME, TIES, set_field,
+    EXCERPT, EventType, FROM_START, INHERITED, Nanos, ORIGINAL_TIME, Process, REAL_TIME, TIES,
+    set_field,
 };
 use crate::value::{Name, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,6 +117,16 @@ fn begins_again(drafts: &[Draft]) -> Option<&Draft> {
         *end = time.max(*end);
         draft.kind == first && draft.index.is_none() && time < *end && time <= begin.midpoint(*end)
     })
+}
+
+/// Removes the marks of complete parts, unless the file consists of exactly these parts. Otherwise,
+/// the mark of one key would vouch for a part of another.
+pub(super) fn check_marks(drafts: &mut [Draft]) {
+    let marks = drafts.iter().flat_map(|it| &it.extra).filter(|it| it.0.as_str() == FROM_START);
+    let counted = marks.filter_map(|it| it.1.as_int()).reduce(i64::saturating_add);
+    if counted.is_some_and(|count| count != drafts.len() as i64) {
+        drafts.iter_mut().for_each(|draft| set_field(&mut draft.extra, FROM_START, None));
+    }
 }
 
 /// Adds the same amount to all times if some are negative, because the origin of a monotonic clock

@@ -198,27 +198,8 @@ fn parse(line: &str) -> Result<Reply, CommandError> {
     let mut reply: Reply = serde_json::from_str(line).map_err(|error| {
         CommandError::InvalidAnswer(shorten(line), secret::mask(&error.to_string()))
     })?;
-    reply.fields.get_mut("error").into_iter().for_each(mask);
+    reply.fields.get_mut("error").into_iter().for_each(secret::mask_error);
     Ok(reply)
-}
-
-/// Masks the passwords in an error. Drivers often quote their URL.
-fn mask(error: &mut serde_json::Value) {
-    match error {
-        serde_json::Value::String(text) => *text = secret::mask(text),
-        serde_json::Value::Array(parts) => parts.iter_mut().for_each(mask),
-        serde_json::Value::Object(parts) => {
-            parts.values_mut().for_each(mask);
-            *parts =
-                std::mem::take(parts).into_iter().map(|it| (secret::mask(&it.0), it.1)).collect();
-        }
-        serde_json::Value::Number(number)
-            if secret::mask(&number.to_string()) != number.to_string() =>
-        {
-            *error = secret::mask(&number.to_string()).into();
-        }
-        _ => {}
-    }
 }
 
 impl CommandClient {

@@ -26,8 +26,8 @@ use tokio::time::{Instant, sleep};
 
 /// How long other nodes and faults wait for a node that sends messages but does not answer `init`.
 const HOLD_BACK_MAX: Duration = Duration::from_secs(3);
-/// The maximum size of one write to a node, if there are several messages.
-const WRITE_MAX: usize = 64 << 10;
+/// The maximum number of messages in one write to a node.
+const WRITE_MAX: usize = 64;
 
 /// Starts the nodes.
 #[derive(Clone)]
@@ -181,17 +181,9 @@ impl Nodes {
 
 /// Writes a node's messages to its stdin, and combines several if they are waiting.
 async fn write_messages(mut messages: Receiver<Bytes>, stdin: &mut ChildStdin) {
-    let mut buffer = Vec::new();
-    while let Some(first) = messages.recv().await {
-        buffer.clear();
-        buffer.extend_from_slice(&first);
-        while buffer.len() < WRITE_MAX
-            && let Ok(next) = messages.try_recv()
-        {
-            buffer.extend_from_slice(&next);
-        }
-        if stdin.write_all(&buffer).await.is_err() {
-            return; // the node has exited, which is reported elsewhere
-        }
-    }
+    let mut lines = Vec::new();
+    // After an error, the node has exited, which is reported elsewhere.
+    while messages.recv_many(&mut lines, WRITE_MAX).await > 0
+        && stdin.write_all(&std::mem::take(&mut lines).concat()).await.is_ok()
+    {}
 }

@@ -256,12 +256,15 @@ impl SimulatedNetwork {
             number
         };
         if let Ok(Ok(answer)) = timeout(limit, answer).await {
-            // Only the texts of an error: masking a result could change the verdict.
+            // Only errors: masking a result could change the verdict.
             let answer = answer?;
-            let is_error = answer.get("type").and_then(Value::as_str) == Some("error");
-            let mask = |(name, value): &(Value, Value)| match value.as_str() {
-                Some(text) if is_error && text != "error" || *name == "text".into() => {
-                    (name.clone(), Value::str(secret::mask(text)))
+            let is_ok =
+                answer.get("type").and_then(Value::as_str).is_some_and(|it| it.ends_with("_ok"));
+            let mask = |(name, value): &(Value, Value)| match name.as_str() {
+                Some(field) if field == "text" || !is_ok && !["type", "code"].contains(&field) => {
+                    let mut error = value.into();
+                    secret::mask_error(&mut error);
+                    (name.clone(), error.into())
                 }
                 _ => (name.clone(), value.clone()),
             };
