@@ -86,22 +86,4 @@ impl Components {
         let nodes = || self.of.iter().enumerate();
         Grouped::new(self.count, || nodes().map(|(node, component)| (*component, node as u32)))
     }
-
-    /// Returns a cycle of two nodes or more, if the graph has one. Each node leads to the next,
-    /// and the last to the first. O(nodes + edges).
-    pub fn cycle<G: IntoNeighbors<NodeId = u32>>(&self, graph: G) -> Option<Vec<u32>> {
-        // A node that shares its component with others has an edge to one of them.
-        let next = |node: u32| {
-            graph.neighbors(node).find(|other| *other != node && self.same(node, *other))
-        };
-        let mut node = (0..self.of.len() as u32).find_map(next)?;
-        let mut place = vec![UNSEEN; self.of.len()];
-        let mut path = Vec::new();
-        while place[node as usize] == UNSEEN {
-            place[node as usize] = path.len() as u32;
-            path.push(node);
-            node = next(node)?;
-        }
-        Some(path.split_off(place[node as usize] as usize))
-    }
 }

@@ -14,10 +14,10 @@
 use super::options::Unknown;
 use super::register::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, Zone};
 use super::variant::Deadlines;
-use crate::graph::{self, Graph, components};
+use crate::graph::{self, Graph};
 use crate::history::{KeyGroup, OpIndex};
 use crate::value::Value;
-use std::cmp::Reverse;
+use petgraph::visit::IntoNeighbors;
 
 /// A value with the operations that wrote or read it. Operations are positions in
 /// `History::operations`.
@@ -189,15 +189,12 @@ impl Precedence {
         if let Some((read, write)) = self.early {
             return Err(NoOrder::Early { read, write });
         }
-        let found = components(&self.graph);
-        if let Some(cycle) = found.cycle(&self.graph) {
-            return Err(NoOrder::Cycle(cycle));
-        }
-        let mut chains: Vec<(&Chain, u32)> = self.chains.iter().zip(found.of).collect();
-        chains.sort_unstable_by_key(|(_, component)| Reverse(*component));
-        let operations = |(chain, _): (&Chain, _)| {
-            chain.write.into_iter().chain(chain.reads.iter().copied()).collect::<Vec<_>>()
-        };
-        Ok(chains.into_iter().flat_map(operations).collect())
+        // The graph has the edges to later chains, so the order and the cycle come out reversed.
+        let later = |chain| self.graph.neighbors(chain).filter(move |other| *other != chain);
+        let nodes = self.graph.nodes();
+        let order = graph::topological(nodes, 0..nodes as u32, later)
+            .map_err(|cycle| NoOrder::Cycle(cycle.into_iter().rev().collect()))?;
+        let chains = order.iter().rev().filter_map(|chain| self.chains.get(*chain as usize));
+        Ok(chains.flat_map(|it| it.write.iter().chain(&it.reads)).copied().collect())
     }
 }

@@ -49,19 +49,9 @@ impl Interner {
         self.values.len() as u32 - 1
     }
 
-    /// Returns the value with this number.
-    pub(super) fn value(&self, number: u32) -> &Value {
-        &self.values[number as usize]
-    }
-
     /// Returns all values in the order of their numbers.
-    pub(super) fn values(&self) -> impl ExactSizeIterator<Item = &Value> {
-        self.values.iter()
-    }
-
-    /// Returns the number of values.
-    pub(super) fn len(&self) -> usize {
-        self.values.len()
+    pub(super) fn all(&self) -> &[Value] {
+        &self.values
     }
 
     /// Returns the index of an integer in the array, which is extended if necessary and allowed.
@@ -93,9 +83,9 @@ mod tests {
         let numbers: Vec<u32> = values.iter().map(|value| interner.number(value)).collect();
         for (value, number) in values.iter().zip(&numbers) {
             assert_eq!(interner.number(value), *number, "{value}");
-            assert_eq!(interner.value(*number), value);
+            assert_eq!(interner.all()[*number as usize], *value);
         }
-        assert_eq!(interner.len(), 4 + 14_000);
+        assert_eq!(interner.all().len(), 4 + 14_000);
     }
 
     #[test]

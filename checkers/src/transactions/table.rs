@@ -209,12 +209,12 @@ impl Table {
 
     /// Returns the number of keys.
     pub fn keys(&self) -> usize {
-        self.keys.len()
+        self.keys.all().len()
     }
 
     /// Returns the number of values, including `null`.
     pub fn values(&self) -> usize {
-        self.values.len()
+        self.values.all().len()
     }
 
     /// Returns the number of sessions.
@@ -224,12 +224,12 @@ impl Table {
 
     /// Returns the key with this number.
     pub fn key(&self, id: KeyId) -> &Value {
-        self.keys.value(id.0)
+        &self.keys.all()[id.0 as usize]
     }
 
     /// Returns the value with this number.
     pub fn value(&self, id: ValueId) -> &Value {
-        self.values.value(id.0)
+        &self.values.all()[id.0 as usize]
     }
 
     /// Returns the process of a session.
@@ -332,9 +332,9 @@ impl Table {
     /// Appends the content of another table.
     pub(super) fn append(&mut self, other: &Table) {
         let sessions: Vec<Session> = other.sessions.iter().map(|of| self.session(*of)).collect();
-        let keys: Vec<KeyId> = other.keys.values().map(|key| self.key_id(key)).collect();
+        let keys: Vec<KeyId> = other.keys.all().iter().map(|key| self.key_id(key)).collect();
         let values: Vec<ValueId> =
-            other.values.values().map(|value| self.value_id(value)).collect();
+            other.values.all().iter().map(|value| self.value_id(value)).collect();
         let value = |id: ValueId| values[id.0 as usize];
         let ops = self.ops.len() as u32;
         let (lists, rows) = (self.lists.len() as u32, self.rows.count() as u32);
@@ -504,7 +504,7 @@ impl Table {
 
     /// Returns the lengths of the arrays that can grow beyond that range.
     fn sizes(&self) -> [usize; 4] {
-        [self.ops.len(), self.elements.len(), self.values.len(), self.rows.items().len()]
+        [self.ops.len(), self.elements.len(), self.values.all().len(), self.rows.items().len()]
     }
 }
 

@@ -86,15 +86,15 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
 /// Names a kind of operation that often failed in the load, and never succeeded there.
 fn never_succeeded(history: &History) -> Option<&'static str> {
     let end = final_phase::begin(history).map(|event| event.index);
-    let is_empty =
-        |result: &Value| result.is_null() || result.is_empty_collection() || *result == 0.into();
+    let is_empty = |it: &Value| it.is_null() || it.is_empty_collection() || *it == 0.into();
+    let finds_nothing = |op: &OpView<'_>| found(op).into_iter().map(is_empty).min() == Some(true);
     // Without changes, there is nothing to read.
     history.ops().find(is_change)?;
-    let found = KINDS.iter().find(|(_, is_kind)| {
+    let kind = KINDS.iter().find(|(_, is_kind)| {
         let load = history.ops().take_while(|op| end.is_none_or(|end| op.invoke.index < end));
         let mut ops = load.filter(|op| is_kind(op.f(), op.input()));
         let failures = ops.try_fold(0, |failures, op| match op.output() {
-            Some(result) if op.f().as_str() == "read" => is_empty(result).then_some(failures),
+            Some(_) if op.f().as_str() == "read" => finds_nothing(&op).then_some(failures),
             Some(result) => is_idle(op.f(), result).then_some(failures),
             None if op.outcome == EventType::Fail => Some(failures + 1),
             // An operation that hangs keeps its client from trying many others.
@@ -102,7 +102,7 @@ fn never_succeeded(history: &History) -> Option<&'static str> {
         });
         failures >= Some(SUCCESSES_MIN)
     });
-    found.map(|(name, _)| *name)
+    kind.map(|(name, _)| *name)
 }
 
 /// Returns what is wrong if no change succeeded in the load that followed the last healing. There
@@ -265,8 +265,8 @@ mod tests {
             ("add", "-1", "1", false),
             ("append", r#"{"event":1,"expected":0}"#, r#"{"event":2}"#, false),
             ("read", "null", "null", false),
-            ("read", "null", "0", false),
-            ("read", "null", "1", true),
+            ("read", "null", r#"[["r",1,0],["r",2,null]]"#, false),
+            ("read", "null", r#"[["r",1,5],["r",2,null]]"#, true),
             ("view", "7", "0", false),
             ("view", "7", "8", true),
         ] {
