@@ -175,7 +175,7 @@ pub(super) fn assemble(
     options: Options,
     mut notes: Notes,
 ) -> ParseResult<ParsedHistory> {
-    order::check_marks(&mut drafts);
+    let mark = order::merge_marks(&mut drafts);
     unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
     order::shift_times(&mut drafts, &mut notes);
@@ -184,6 +184,7 @@ pub(super) fn assemble(
     let lacks_indices =
         drafts.is_sorted_by(|a, b| a.index.is_none() && a.time.is_some() && a.time <= b.time);
     let mut declared = order::put_in_order(&mut drafts, &mut notes);
+    declared.extend(mark.filter(|mark| !declared.contains(mark)));
     detach_unfinished(&mut drafts, options.has_gaps, &mut notes);
     if options.synthesise {
         drafts = synthesis::complete(drafts, &mut notes);

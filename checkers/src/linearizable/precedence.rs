@@ -189,7 +189,7 @@ impl Precedence {
         if let Some((read, write)) = self.early {
             return Err(NoOrder::Early { read, write });
         }
-        // The graph has the edges to later chains, so the order and the cycle come out reversed.
+        // The graph has the edges to later chains, so the order and the cycle are reversed.
         let later = |chain| self.graph.neighbors(chain).filter(move |other| *other != chain);
         let nodes = self.graph.nodes();
         let order = graph::topological(nodes, 0..nodes as u32, later)

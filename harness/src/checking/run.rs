@@ -278,7 +278,11 @@ mod tests {
 
     #[test]
     fn a_final_read_does_not_stand_in_for_those_of_the_load() {
-        let mut events = vec![op("read", "null", Some("info")); 10];
+        let hang = |client: u32| {
+            let lines = op("read", "null", Some("info"));
+            lines.iter().map(|line| line.replacen('0', &client.to_string(), 1)).collect()
+        };
+        let mut events: Vec<Vec<String>> = (1..=10).map(hang).collect();
         assert_eq!(never_succeeded(&history(&events)), None, "a storm only reads");
         events.push(op("write", "1", Some("ok")));
         events.extend([phase(final_phase::FINAL_PHASE), op("read", "1", Some("ok"))]);

@@ -119,14 +119,17 @@ fn begins_again(drafts: &[Draft]) -> Option<&Draft> {
     })
 }
 
-/// Removes the marks of complete parts, unless the file consists of exactly these parts. Otherwise,
+/// Replaces the marks of complete parts by a field for the whole file, which it returns. Otherwise,
 /// the mark of one key would vouch for a part of another.
-pub(super) fn check_marks(drafts: &mut [Draft]) {
+pub(super) fn merge_marks(drafts: &mut [Draft]) -> Option<(Name, Value)> {
     let marks = drafts.iter().flat_map(|it| &it.extra).filter(|it| it.0.as_str() == FROM_START);
-    let counted = marks.filter_map(|it| it.1.as_int()).reduce(i64::saturating_add);
-    if counted.is_some_and(|count| count != drafts.len() as i64) {
-        drafts.iter_mut().for_each(|draft| set_field(&mut draft.extra, FROM_START, None));
+    let counted = marks.filter_map(|it| it.1.as_int()).reduce(i64::saturating_add)?;
+    drafts.iter_mut().for_each(|draft| set_field(&mut draft.extra, FROM_START, None));
+    let (all, faults) = (drafts.len() as i64, drafts.iter().filter(|it| is_fault(it)).count());
+    if counted == all || counted == all - faults as i64 {
+        return Some((FROM_START.into(), counted.into()));
     }
+    (counted < all).then(|| (EXCERPT.into(), true.into()))
 }
 
 /// Adds the same amount to all times if some are negative, because the origin of a monotonic clock
