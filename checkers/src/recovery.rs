@@ -269,7 +269,7 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
     let error = last_error(history, first);
     let error = error.map_or_default(|error| format!(" Its last error: {error:.200}"));
     let explanation = format!(
-        "{}, {names} did not answer. {} of the final requests failed, the first{} \
+        "{}, {names} left requests unanswered. {} of the final requests failed, the first{} \
          after {} {}.{error}",
         if had_faults { "After all faults had ended" } else { "At the end" },
         unanswered.len(),

@@ -244,7 +244,7 @@ fn the_answer_to_a_commit_is_checked() {
 fn a_node_that_never_commits_is_not_valid() {
     let change = [r#""commit_offsets_ok""#, r#""error", "code": 11"#];
     let ran = run_changed("kafka", change, "");
-    assert!(ran.expect(1).stdout.contains("did not answer"), "{}", ran.stdout);
+    assert!(ran.expect(1).stdout.contains("left requests"), "{}", ran.stdout);
 }
 
 #[test]
@@ -277,12 +277,14 @@ print(sys.argv[1], flush=True)
 for message in map(json.loads, sys.stdin):
     kind = 'init_ok' if message['body']['type'] == 'init' else 'error'
     body = {'type': kind, 'code': 11, 'text': sys.argv[1], 'in_reply_to': message['body']['msg_id']}
+    forms = [{}, {'text': sys.argv}, {'text': None, 'code': sys.argv[1]}, {'type': 'echo_ok'}]
+    body.update(forms[(body['in_reply_to'] - 1) % 4])
     print(json.dumps({'src': message['dest'], 'dest': message['src'], 'body': body}), flush=True)
 ";
     let bench = Bench::new();
     script(&bench, "node.py", NODE);
     let test = "maelstrom test -w echo --bin ./node.py --node-count 1 --time-limit 1 --log-stderr \
-                --log-net-send -- --password=hunter22";
+                --log-net-send --rate 20 -- --password=hunter22";
     let ran = end(bench.spawn(&test.split_whitespace().collect::<Vec<_>>()));
     let history = fs::read_to_string(bench.latest().join("history.jsonl")).unwrap();
     for text in [ran.stdout, ran.stderr, history] {

@@ -206,6 +206,6 @@ fn a_run_whose_server_dies_is_not_valid() {
     wait_for("operations", || history().is_ok_and(|file| file.len() > 10_000));
     server.process.kill().unwrap();
     let ran = Ran::from(run.wait_with_output().unwrap());
-    assert!(ran.expect(1).stdout.contains("At the end, n1 did not answer"), "{}", ran.stdout);
+    assert!(ran.expect(1).stdout.contains("At the end, n1 left requests"), "{}", ran.stdout);
     assert!(ran.stderr.contains("cannot delete the keys of this run"), "{}", ran.stderr);
 }

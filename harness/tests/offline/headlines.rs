@@ -8,7 +8,7 @@ use quorate_targets::bugs;
 /// text.
 const HEADLINES: &[(&str, u64, &str)] = &[
     ("follower-read", 1, "A read of k... returned ..., but ... had been written ... earlier."),
-    ("keep-vote", 2, "After all faults had ended, n1, n2, n3, n4 and n5 did not answer."),
+    ("keep-vote", 2, "After all faults had ended, n1, n2, n3, n4 and n5 left requests unanswered."),
     (
         "dirty-read",
         1,

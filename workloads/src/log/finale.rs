@@ -3,8 +3,8 @@
 //!
 //! The logs are read in parts of one or a few. A client assigns itself a part and polls. If
 //! nothing comes although messages are missing, another part gets its turn, and any client
-//! continues later at the same offsets. Then the logs are read again from where the load stopped,
-//! because a read from the beginning cannot stand in for a consumer that is stuck there.
+//! continues later at the same offsets. Then the logs are read again from where consumers of the
+//! load got nothing, because a read from the beginning cannot show that they were stuck.
 
 use super::{Message, messages, poll, sent};
 use crate::finale::{FinalPhase, Progress, Task};
@@ -75,9 +75,10 @@ pub(super) fn finale(main: Events<'_>, part: usize, nodes: &[NodeId]) -> FinalPh
     FinalPhase::new(vec![all.enumerate().map(reader).collect()])
 }
 
-/// Where the consumers of the load stopped.
+/// Where consumers of the load got nothing although they were behind, and never went on.
+#[derive(Default)]
 struct Stops<'a> {
-    /// The next offsets of the consumers, by node and log.
+    /// The offsets, by node and log.
     next: BTreeMap<(&'a str, &'a Value), BTreeSet<i64>>,
     /// The known offsets, by log and message.
     offsets: BTreeMap<(&'a Value, &'a Value), i64>,
@@ -85,24 +86,33 @@ struct Stops<'a> {
 
 impl<'a> Stops<'a> {
     fn of(main: Events<'a>) -> Self {
-        let mut stops = Stops { next: BTreeMap::new(), offsets: BTreeMap::new() };
-        let mut consumers: BTreeMap<Process, BTreeMap<(&str, &Value), i64>> = BTreeMap::new();
+        let mut stops = Stops::default();
+        // The logs of each client, its next offset in each log, and the last known offset there.
+        let (mut assigned, mut next, mut ends) =
+            (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         for event in main.iter().filter(|event| event.kind() == EventType::Ok) {
-            let own = consumers.entry(event.process()).or_default();
-            if event.f().as_str() == "assign" {
-                own.retain(|(_, key), _| event.value().items_or_self().contains(*key));
+            let (client, node) = (event.process(), event.node().unwrap_or_default());
+            match event.f().as_str() {
+                "assign" | "subscribe" => {
+                    _ = assigned.insert(client, event.value().items_or_self())
+                }
+                "poll" => {
+                    for key in assigned.get(&client).copied().unwrap_or_default() {
+                        let known = next.get(&(client, key)).zip(ends.get(key));
+                        let stop = known.and_then(|(next, end)| (next <= end).then_some(*next));
+                        stops.next.entry((node, key)).or_default().extend(stop);
+                    }
+                }
+                _ => {}
             }
             for Message { key, offset, value, is_sent } in messages(event.value()) {
                 stops.offsets.insert((key, value), offset);
-                let place = (event.node().unwrap_or_default(), key);
-                own.extend((!is_sent).then_some((place, offset.saturating_add(1))));
+                ends.insert(key, ends.get(key).map_or(offset, |end| offset.max(*end)));
+                if !is_sent && let Some(left) = next.insert((client, key), offset.saturating_add(1))
+                {
+                    stops.next.entry((node, key)).or_default().remove(&left);
+                }
             }
-        }
-        for event in main.iter().filter(|event| event.kind() == EventType::Info) {
-            consumers.remove(&event.process());
-        }
-        for (place, next) in consumers.into_values().flatten() {
-            stops.next.entry(place).or_default().insert(next);
         }
         stops
     }

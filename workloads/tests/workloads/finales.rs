@@ -268,9 +268,11 @@ impl System for SlowLog {
 fn a_log_is_read_again_from_the_offset_of_each_consumer() {
     let sends = r#"[["send","a",[0,0]],["send","a",[1,1]],["send","a",[2,2]]]"#;
     let send = Invocation::new("send").value(Value::from_json(sends).unwrap());
-    // The clients take turns, so one gets two messages, and the other gets one.
-    let polls = std::iter::repeat_n(Invocation::new("poll").at(NodeId(1)), 11);
-    let (mut load, setup) = ([send].into_iter().chain(polls), Setup::clients(2));
+    // The clients take turns, so one gets two messages, and the other gets one. Then both move on.
+    let assign = |log: &str| std::iter::repeat_n(Invocation::new("assign").value([log]), 2);
+    let polls = std::iter::repeat_n(Invocation::new("poll").at(NodeId(1)), 13);
+    let load = [send].into_iter().chain(assign("a")).chain(polls).chain(assign("b"));
+    let (mut load, setup) = (load, Setup::clients(2));
     let mut log = SlowLog { next: std::collections::BTreeMap::new(), polls: 0 };
     let main = simulate(&mut from_fn(move |_, _| load.next()), &setup, &mut log);
     let mut finale = construct("log", &[], &[NodeId(1)]).finale(recorded(&main).events());

@@ -2,6 +2,7 @@
 
 use super::simulated_network::SimulatedNetwork;
 use crate::plan::maelstrom::Maelstrom;
+use crate::secret;
 use crate::world::client_threads::Caller;
 use crate::world::{Answer, Operation};
 use quorate_checkers::history::EventType;
@@ -68,9 +69,20 @@ impl Caller for Client {
             self.has_committed |= commit.kind == EventType::Ok;
             if !self.has_committed || label == Some(MALFORMED_REPLY) {
                 // Not `fail`, because the position has moved.
-                return Answer::Completion(Completion { kind: EventType::Info, ..commit });
+                return masked(Completion { kind: EventType::Info, ..commit });
             }
         }
-        Answer::Completion(completion)
+        masked(completion)
     }
+}
+
+/// Masks the passwords in the detail of an error. Masking a label or a result could change the
+/// verdict.
+fn masked(mut completion: Completion) -> Answer {
+    if let Some((label, detail)) = completion.error.as_ref().and_then(Value::as_pair) {
+        let mut detail = detail.into();
+        secret::mask_error(&mut detail);
+        completion.error = Some(Value::list([label.clone(), detail.into()]));
+    }
+    Answer::Completion(completion)
 }

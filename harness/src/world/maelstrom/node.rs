@@ -167,6 +167,7 @@ impl Nodes {
         let why = match reply {
             Ok(reply) if reply.get("type").and_then(Value::as_str) == Some(&ok) => return Ok(()),
             Ok(reply) => {
+                let reply = secret::mask(&reply.to_string());
                 // After a restart, the error alone would not change the verdict.
                 self.network.not_started(node, &format!("it answered `{what}` with {reply}"));
                 format!("the answer is {reply}")

@@ -256,19 +256,7 @@ impl SimulatedNetwork {
             number
         };
         if let Ok(Ok(answer)) = timeout(limit, answer).await {
-            // Only errors: masking a result could change the verdict.
-            let answer = answer?;
-            let is_ok =
-                answer.get("type").and_then(Value::as_str).is_some_and(|it| it.ends_with("_ok"));
-            let mask = |(name, value): &(Value, Value)| match name.as_str() {
-                Some(field) if field == "text" || !is_ok && !["type", "code"].contains(&field) => {
-                    let mut error = value.into();
-                    secret::mask_error(&mut error);
-                    (name.clone(), error.into())
-                }
-                _ => (name.clone(), value.clone()),
-            };
-            return Ok(Value::Map(answer.as_map().unwrap_or_default().iter().map(mask).collect()));
+            return answer;
         }
         let mut state = self.lock();
         state.requests.entry(client).and_modify(|request| request.reply = None);
