@@ -98,6 +98,8 @@ pub fn mask(output: &str) -> String {
     // In JSON, Python also escapes all but ASCII, and Go the characters of HTML.
     let escapes: [fn(char) -> bool; 3] = [|_| false, |c| !c.is_ascii(), |c| "<>&".contains(c)];
     let forms = passwords.iter().flat_map(|it| escapes.map(|more| in_json(it, more)));
+    // An error that quotes JSON may itself be quoted.
+    let forms = forms.flat_map(|it| [in_json(&it, |_| false), it]);
     let in_urls = |it: &String| [text::url(it), text::url(it).replace('/', "%2F")];
     let forms = forms.chain(passwords.iter().flat_map(in_urls));
     let in_python = passwords.iter().map(|it| it.replace('\\', r"\\"));

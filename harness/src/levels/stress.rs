@@ -5,8 +5,11 @@
 
 use crate::run::results::StoredVerdict;
 use crate::secret;
+use crate::terminal::interrupt;
 use crate::world::external::scratch::Scratch;
 use anyhow::{Context, Result, ensure};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use quorate_checkers::verdict::Valid;
 use reqwest::Url;
 use serde::Serialize;
@@ -46,7 +49,22 @@ fn drive(url: &Url, level: &str, time: Duration, folder: &Path) -> Result<()> {
         .args(["--target-opt", &format!("isolation={}", level.replace(' ', "-"))])
         .args(["--time-limit", &format!("{}ms", time.as_millis()), "--quiet", "--results"])
         .arg(folder);
-    run.stdout(Stdio::null()).status().context("cannot start `quorate run`")?;
+    #[cfg(target_os = "linux")]
+    #[expect(unsafe_code, reason = "a process can only do this to itself")]
+    // SAFETY: the closure only makes a system call, and allocates nothing.
+    unsafe {
+        use std::os::unix::process::CommandExt;
+        run.pre_exec(|| Ok(nix::sys::prctl::set_pdeathsig(Signal::SIGTERM)?))
+    };
+    let mut run = run.stdout(Stdio::null()).spawn().context("cannot start `quorate run`")?;
+    while run.try_wait()?.is_none() && !interrupt::is_requested() {
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    // Only Ctrl-C reaches the run by itself. Two signals in quick succession count as one.
+    if run.try_wait()?.is_none() {
+        kill(Pid::from_raw(run.id().cast_signed()), Signal::SIGTERM)?;
+        run.wait()?;
+    }
     ensure!(folder.join("latest").exists(), "the run did not start; see its error above");
     Ok(())
 }

@@ -3,6 +3,9 @@
 
 use crate::real::bench_with;
 use crate::support::{Bench, Ran, wait_for};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -149,6 +152,22 @@ fn errors_with_postgres_are_explained_and_leave_nothing_behind() {
     assert!(shell(bench.folder.path(), &limit).status().unwrap().success());
     let ran = bench.quorate(&["isolation", &server.url("me", PASSWORD, "shop")]);
     assert!(ran.expect(254).stderr.contains("SQLSTATE 55P03"), "{}", ran.stderr);
+}
+
+#[test]
+fn the_random_transactions_of_isolation_end_with_the_command() {
+    let Some(bench) = bench_with(&["initdb", "postgres", "psql"]) else { return };
+    let server = Server::postgres(&bench);
+    for signal in [Signal::SIGTERM, Signal::SIGKILL] {
+        let url = server.url("me", PASSWORD, "shop");
+        let mut child = bench.spawn(&["isolation", &url, "--stress", "5m"]);
+        let mut lines = BufReader::new(child.stderr.as_mut().unwrap()).lines();
+        assert!(lines.any(|line| line.unwrap().starts_with("random transactions")));
+        wait_for("the table of the run", || !server.tables(&bench).is_empty());
+        kill(Pid::from_raw(child.id().cast_signed()), signal).unwrap();
+        wait_for("the end of the run", || server.tables(&bench).is_empty());
+        child.wait_with_output().unwrap();
+    }
 }
 
 #[test]

@@ -105,6 +105,8 @@ impl<'a> Stops<'a> {
                 }
                 _ => {}
             }
+            // A message without an offset may follow any other.
+            ends.extend(sent(event.value()).filter(|it| it.2.is_none()).map(|it| (it.0, i64::MAX)));
             for Message { key, offset, value, is_sent } in messages(event.value()) {
                 stops.offsets.insert((key, value), offset);
                 ends.insert(key, ends.get(key).map_or(offset, |end| offset.max(*end)));

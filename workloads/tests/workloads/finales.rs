@@ -266,7 +266,11 @@ impl System for SlowLog {
 
 #[test]
 fn a_log_is_read_again_from_the_offset_of_each_consumer() {
-    let sends = r#"[["send","a",[0,0]],["send","a",[1,1]],["send","a",[2,2]]]"#;
+    read_again(r#"[["send","a",[0,0]],["send","a",[1,1]],["send","a",[2,2]]]"#);
+    read_again(r#"[["send","a",[null,0]],["send","a",[null,1]],["send","a",[null,2]]]"#);
+}
+
+fn read_again(sends: &str) {
     let send = Invocation::new("send").value(Value::from_json(sends).unwrap());
     // The clients take turns, so one gets two messages, and the other gets one. Then both move on.
     let assign = |log: &str| std::iter::repeat_n(Invocation::new("assign").value([log]), 2);

@@ -123,13 +123,15 @@ fn begins_again(drafts: &[Draft]) -> Option<&Draft> {
 /// the mark of one key would vouch for a part of another.
 pub(super) fn merge_marks(drafts: &mut [Draft]) -> Option<(Name, Value)> {
     let marks = drafts.iter().flat_map(|it| &it.extra).filter(|it| it.0.as_str() == FROM_START);
-    let counted = marks.filter_map(|it| it.1.as_int()).reduce(i64::saturating_add)?;
+    let counts: Vec<i64> = marks.filter_map(|it| it.1.as_int()).collect();
+    let (sum, all) = (counts.iter().copied().reduce(i64::saturating_add)?, drafts.len() as i64);
     drafts.iter_mut().for_each(|draft| set_field(&mut draft.extra, FROM_START, None));
-    let (all, faults) = (drafts.len() as i64, drafts.iter().filter(|it| is_fault(it)).count());
-    if counted == all || counted == all - faults as i64 {
-        return Some((FROM_START.into(), counted.into()));
+    // Faults may have been added. But the recovery of a node depends on its answers for all keys.
+    let faults = drafts.iter().filter(|it| is_fault(it) && it.f.as_str() != FINAL_PHASE).count();
+    if sum == all || counts[0] == all || sum == all - faults as i64 {
+        return Some((FROM_START.into(), sum.min(all).into()));
     }
-    (counted < all).then(|| (EXCERPT.into(), true.into()))
+    (sum < all && drafts[0].index != Some(0)).then(|| (EXCERPT.into(), true.into()))
 }
 
 /// Adds the same amount to all times if some are negative, because the origin of a monotonic clock

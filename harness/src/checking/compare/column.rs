@@ -387,7 +387,9 @@ fn models(cells: &BTreeMap<Model, Cell>, valid: Valid) -> Vec<Model> {
 
 /// Returns the evidence for each of these violated models.
 fn evidence(models: &[Model], all: &BTreeMap<Model, Anomaly>, history: &History) -> Vec<Evidence> {
-    let note = LazyCell::new(|| checking::spelling::number_as_text(history));
+    let note = LazyCell::new(|| {
+        checking::spelling::number_as_text(history).or_else(|| history.note_on_ties())
+    });
     let shown = models.iter().filter_map(|model| {
         let mut anomaly = all.get(model)?.clone();
         if let Some(note) = &*note {

@@ -457,6 +457,12 @@ mod tests {
     }
 
     #[test]
+    fn a_password_is_masked_in_json_within_json() {
+        secret::hide(r#"password='hun"ter'"#);
+        assert_eq!(secret::mask(r#"hun\\\"ter"#), "$QUORATE_PASSWORD");
+    }
+
+    #[test]
     fn lines_that_are_no_replies_are_explained() {
         for (line, part) in [
             ("hello", "`hello`"),

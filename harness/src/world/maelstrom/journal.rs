@@ -41,7 +41,7 @@ impl Journal {
             fate: Fate::Open,
             ended: None,
             again: None,
-            kind: envelope.kind().to_owned(),
+            kind: crate::secret::mask(envelope.kind()),
             text: envelope.content(),
         });
         number

@@ -447,7 +447,7 @@ impl State {
         *reported += 1;
         if *reported <= REPORTED_MAX {
             let line = crate::text::cut(&secret::mask(line.trim()), LINE_MAX);
-            let value = protocol::value(&node.to_string(), why, Some(&line));
+            let value = protocol::value(&node.to_string(), &secret::mask(why), Some(&line));
             // Cannot fail: the receiver lives as long as the run.
             let _ = self.options.events.send(WorldEvent::Noted { f, value });
         }
