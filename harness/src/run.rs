@@ -69,7 +69,7 @@ pub struct FinishedRun {
     pub history: History,
     /// The verdict of the checkers.
     pub verdict: Verdict,
-    /// The number of messages that the nodes sent each other, if it was counted.
+    /// The number of messages that the nodes sent each other until the end of the load, if known.
     pub sent: Option<u64>,
     /// Removed when this is dropped.
     pub leftovers: Leftovers,

@@ -167,7 +167,7 @@ pub struct State<'a> {
 pub struct Remains {
     /// A limited number of the messages between the nodes.
     pub messages: Vec<Message>,
-    /// The number of all these messages, if they were counted.
+    /// The number of all these messages until the end of the load, if they were counted.
     pub sent: Option<u64>,
     /// The traffic of each link, if it was counted.
     pub links: Vec<LinkTraffic>,

@@ -81,6 +81,8 @@ pub struct Processes {
     injector: Option<UnboundedSender<Command>>,
     /// Whether all faults have ended.
     is_healed: bool,
+    /// The number of messages between the nodes until then, if they were counted.
+    sent: Option<u64>,
     /// Dropped after all fields above, because all tasks run in its runtime.
     pub(super) threads: ClientThreads,
     /// Dropped last, unless the caller keeps it until there is a verdict.
@@ -97,6 +99,7 @@ impl Processes {
             statuses: Statuses::default(),
             injector: None,
             is_healed: false,
+            sent: None,
             threads: ClientThreads::new(epoch)?,
             leftovers: Leftovers::default(),
         })
@@ -238,6 +241,8 @@ impl World for Processes {
 
     fn end_disturbances(&mut self) {
         self.is_healed = true;
+        let links = link_traffic::of_flows(self.links.as_deref().map_or_default(Links::flows));
+        self.sent = link_traffic::total(&links).filter(|_| self.unit() == MESSAGES);
         if let NodeKind::External(deployment) = &self.nodes
             && let Some(event) = deployment.set_healed()
         {
@@ -262,11 +267,10 @@ impl World for Processes {
             _ => messages::of_frames(&links.map_or_default(Links::messages)),
         };
         let links = link_traffic::of_flows(links.map_or_default(Links::flows));
-        let sent = link_traffic::total(&links).filter(|_| self.unit() == MESSAGES);
         if let Err(error) = self.stop_nodes() {
             errln!("the cluster did not shut down cleanly: {}", with_sources(&error));
         }
         let leftovers = std::mem::take(&mut self.leftovers);
-        Remains { messages, sent, links, trace: None, leftovers }
+        Remains { messages, sent: self.sent, links, trace: None, leftovers }
     }
 }

@@ -63,6 +63,8 @@ pub struct Simulated {
     /// The change of the seed, until it has happened.
     branch: Option<Branch>,
     stage: Stage,
+    /// The number of messages between the nodes until the end of the load.
+    sent: Option<u64>,
     now: Nanos,
 }
 
@@ -116,6 +118,7 @@ impl Simulated {
             // An earlier interrupt has ended a hunt, whose failures must still be saved.
             is_interruptible: trial.is_none() && !interrupt::is_requested(),
             stage: Stage::Disturbed,
+            sent: None,
             now: Nanos(0),
         })
     }
@@ -338,7 +341,7 @@ impl World for Simulated {
     }
 
     fn end_disturbances(&mut self) {
-        self.counting = None;
+        (self.counting, self.sent) = (None, Some(self.cluster.counts().sent));
         self.slow_down(&self.members(), 1);
         if self.stage == Stage::Disturbed {
             self.stage = Stage::Healed;
@@ -353,7 +356,7 @@ impl World for Simulated {
     fn stop(self: Box<Self>) -> Remains {
         Remains {
             messages: messages::of_simulation(self.cluster.message_log().messages()),
-            sent: Some(self.cluster.counts().sent),
+            sent: self.sent,
             trace: Some(self.cluster.trace().clone()),
             ..Remains::default()
         }

@@ -18,6 +18,7 @@
 use crate::checking::run::SUCCESSES_MIN;
 use crate::checking::share::{Share, began_in, certain_faults, faults_end, is_answered, ms, share};
 use crate::run::FinishedRun;
+use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::in_doubt_locks;
 use quorate_checkers::invariants::feed::{self, Feed};
@@ -69,7 +70,7 @@ pub struct Service {
     pub anomalies: BTreeMap<String, u64>,
     /// The longest time that an in-doubt transaction kept a key locked, in milliseconds.
     pub longest_in_doubt_lock_ms: Option<f64>,
-    /// The number of messages that the nodes sent per successful operation.
+    /// The number of messages that the nodes sent per successful operation of the load.
     pub messages_per_operation: Option<f64>,
     /// The reads of views, if there were any.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -135,7 +136,10 @@ impl Service {
             (Valid::True, ..SUCCESSES_MIN) => Some(FEW_ANSWERS.to_owned()),
             _ => None,
         };
-        let done = history.ops().filter(|op| op.outcome == EventType::Ok).count();
+        // The final phase would add the heartbeats of its wait for lost data.
+        let last = final_phase::begin(history).map(|event| event.index);
+        let load = history.ops().take_while(|op| last.is_none_or(|last| op.invoke.index < last));
+        let done = load.filter(|op| op.outcome == EventType::Ok).count();
         let sent = run.sent.filter(|_| done > 0);
         Service {
             outside_faults: share(ops().filter(|op| !began_in(&windows, op))),
