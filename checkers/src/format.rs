@@ -259,8 +259,8 @@ fn losses(format: Format, history: &History) -> Vec<String> {
     if history.zero_is_null {
         notes.add("0, the initial value, became null, so check the new file without --initial 0");
     }
-    if format == Format::KvLog && history.is_declared_empty() {
-        notes.add("the format has no initial value, so check the new file with --initial null");
+    if format == Format::KvLog && (history.is_declared_empty() || !history.initial().is_null()) {
+        notes.add("the format has no initial value, so check the new file with --initial");
     }
     for event in history.events() {
         let extra = event.extra().iter().map(|(_, value)| value);

@@ -6,9 +6,9 @@
 //! lock stays until its last `write` ended, or began if the client crashed then. An expired lease
 //! does not end the section, because the client cannot know that it has expired.
 //!
-//! A service may refuse the writes of a holder whose lease has expired (fencing). If a write fails,
-//! or times out after the lock was granted again, and no later one succeeds, the section is certain
-//! only until the last one that succeeded. A second holder after that makes the verdict unknown.
+//! A service may refuse the writes of a holder whose lease has expired (fencing). If a write fails
+//! or times out, and no later one succeeds, the section is certain only until the last one that
+//! succeeded. A second holder after that makes the verdict unknown.
 //! So does a holder whose writes never succeeded, if it may have learned of its grant too late.
 //!
 //! A process holds a lock once at a time. A client that crashed may go on under another process
@@ -43,21 +43,17 @@ struct Section<'a> {
     accepted: Option<OpView<'a>>,
     /// Whether a write may have been refused after that.
     is_refused: bool,
-    /// The last event of the last write, unless that succeeded.
-    gave_up: Option<OpIndex>,
 }
 
 impl<'a> Section<'a> {
     fn new(acquire: OpView<'a>) -> Self {
-        Section { acquire, last: None, accepted: None, is_refused: false, gave_up: None }
+        Section { acquire, last: None, accepted: None, is_refused: false }
     }
 
     fn write(&mut self, op: OpView<'a>) {
-        self.last = Some(op);
-        self.gave_up = (op.outcome != EventType::Ok).then(|| op.end().unwrap_or(op.invoke.index));
-        self.is_refused |= op.outcome == EventType::Fail;
-        if op.outcome == EventType::Ok {
-            (self.accepted, self.is_refused) = (Some(op), false);
+        (self.last, self.is_refused) = (Some(op), op.outcome != EventType::Ok);
+        if !self.is_refused {
+            self.accepted = Some(op);
         }
     }
 
@@ -76,7 +72,7 @@ impl<'a> Section<'a> {
 
     /// Returns whether the lock may have passed on to `other` before the holder got its answer.
     fn may_be_late(&self, other: &Self) -> bool {
-        self.accepted.is_none() && self.gave_up.is_some() && !other.acquire.precedes(&self.acquire)
+        self.accepted.is_none() && self.is_refused && !other.acquire.precedes(&self.acquire)
     }
 
     fn words(&self) -> String {
@@ -125,9 +121,6 @@ pub fn check(history: &History) -> CheckerReport {
     for (lock, mut sections) in sections(history, &mut findings) {
         held += sections.len();
         sections.sort_by_key(|section| section.span()[0].index);
-        for at in 1..sections.len() {
-            sections[at - 1].is_refused |= sections[at - 1].gave_up > sections[at].acquire.end();
-        }
         let name = || lock.map_or_default(|lock| format!(" {lock}"));
         let pairs = overlaps(sections.iter().map(|section| section.certain()));
         for [before, section] in pairs.filter(|[before, it]| !it.may_be_late(before)) {
@@ -360,7 +353,10 @@ mod tests {
         lines.remove(6);
         // Nothing shows that process 0 still held the lock.
         assert_eq!(check(&history(&lines)).valid, Valid::True);
+        // Its lock may have ended with the connection, unless a later write succeeds.
         lines.extend(["3 invoke release 1 7", "3 ok release 1 7"]);
+        assert_eq!(check(&history(&lines)).valid, Valid::Unknown);
+        lines.splice(8..8, ["3 invoke write 1 7", "3 ok write 1 7"]);
         let report = check(&history(&lines));
         assert_eq!(kinds(&report), ["two-holders"]);
         let explanation = &report.anomalies[0].explanation;
@@ -437,8 +433,9 @@ mod tests {
     fn client_keeps_its_value_through_several_crashes() {
         let first = ["0 invoke acquire 1 7", "0 ok acquire 1 7", "0 invoke release 1 7"];
         let again = ["5 invoke acquire 1 7", "5 ok acquire 1 7", "5 invoke write 1 7"];
-        let rival = ["1 invoke acquire 1 8", "1 ok acquire 1 8", "10 invoke release 1 7"];
-        assert_eq!(kinds(&check(&history(&[first, again, rival].concat()))), ["two-holders"]);
+        let rival = ["1 invoke acquire 1 8", "1 ok acquire 1 8", "10 invoke write 1 7"];
+        let lines = [&first[..], &again, &rival, &["10 ok write 1 7"]].concat();
+        assert_eq!(kinds(&check(&history(&lines))), ["two-holders"]);
     }
 
     #[test]

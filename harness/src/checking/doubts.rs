@@ -28,8 +28,8 @@ use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeSet;
 use std::slice;
 
-const TIES: &str = "Several events have the same time, and the verdict may depend on their order. \
-                    Record times with a finer clock";
+pub(super) const TIES: &str = "Several events have the same time, and the verdict may depend on \
+                               their order. Record times with a finer clock";
 const LATE_INIT: &str = "The times allow that an operation began before the `init` ended. Let all \
                          clients wait for it, or record times with a finer clock";
 const TIMES: &str = "The order of the lines contradicts their times, and the history may be right \

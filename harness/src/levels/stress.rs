@@ -35,7 +35,11 @@ pub fn stress(url: &Url, level: &str, time: Duration) -> StressResult {
         drive(url, level, time, folder.path())?;
         check_run(folder.path())
     });
-    found.unwrap_or_else(|error| StressResult::Unknown(format!("{error:#}")))
+    found.unwrap_or_else(|error| {
+        let why =
+            if interrupt::is_requested() { "interrupted".into() } else { format!("{error:#}") };
+        StressResult::Unknown(why)
+    })
 }
 
 fn drive(url: &Url, level: &str, time: Duration, folder: &Path) -> Result<()> {

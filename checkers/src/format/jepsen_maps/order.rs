@@ -128,7 +128,9 @@ pub(super) fn merge_marks(drafts: &mut [Draft]) -> Option<(Name, Value)> {
     drafts.iter_mut().for_each(|draft| set_field(&mut draft.extra, FROM_START, None));
     // Faults may have been added. But the recovery of a node depends on its answers for all keys.
     let faults = drafts.iter().filter(|it| is_fault(it) && it.f.as_str() != FINAL_PHASE).count();
-    if sum == all || counts[0] == all || sum == all - faults as i64 {
+    // A file that Quorate has numbered anew may still have the marks of its parts.
+    let is_whole = counts[0] == all && drafts.iter().zip(0..).all(|(it, at)| it.index == Some(at));
+    if sum == all || is_whole || sum == all - faults as i64 {
         return Some((FROM_START.into(), sum.min(all).into()));
     }
     (sum < all && drafts[0].index != Some(0)).then(|| (EXCERPT.into(), true.into()))

@@ -391,18 +391,11 @@ fn is_overtaken(history: &History, acquire: &OpView<'_>, rival: &OpView<'_>) -> 
 }
 
 /// Returns the event until which a client holds a lock: its release, or else its last write. If the
-/// service `fences`, and the last answer to a write was a failure, it is its last successful write.
-/// The same holds if its last write timed out after the lock was granted again.
+/// service `fences`, and its last write did not succeed, it is its last successful write.
 fn section_end(history: &History, acquire: &OpView<'_>, fences: bool) -> u32 {
     let mut own = section(history, acquire);
     let is_answer = |op: &OpView<'_>| is_write(op) && op.outcome != EventType::Info;
-    let has_failed = own.iter().rfind(|op| is_answer(op)).is_some_and(|op| op.output().is_none());
-    let is_late = own.last().filter(|op| is_write(op) && !is_answer(op)).is_some_and(|op| {
-        let end = op.end().or(Some(op.invoke.index));
-        let mut grants = history.ops().filter(|it| got(it) && it.key() == acquire.key());
-        grants.any(|it| acquire.end() < it.end() && it.end() < end)
-    });
-    if fences && (has_failed || is_late) {
+    if fences && own.iter().rfind(|op| is_write(op)).is_some_and(|op| op.output().is_none()) {
         own.retain(|op| is_write(op) && op.outcome == EventType::Ok);
         return own.last().map_or(0, |op| interval(op).0);
     }

@@ -387,12 +387,12 @@ fn models(cells: &BTreeMap<Model, Cell>, valid: Valid) -> Vec<Model> {
 
 /// Returns the evidence for each of these violated models.
 fn evidence(models: &[Model], all: &BTreeMap<Model, Anomaly>, history: &History) -> Vec<Evidence> {
-    let note = LazyCell::new(|| {
-        checking::spelling::number_as_text(history).or_else(|| history.note_on_ties())
-    });
+    let spelling = LazyCell::new(|| checking::spelling::number_as_text(history));
+    let ties = LazyCell::new(|| history.note_on_ties());
     let shown = models.iter().filter_map(|model| {
         let mut anomaly = all.get(model)?.clone();
-        if let Some(note) = &*note {
+        let ties = ties.as_ref().filter(|_| !doubts::is_unaffected(*model, doubts::TIES));
+        if let Some(note) = spelling.as_ref().or(ties) {
             let text = anomaly.explanation.trim_end_matches('.');
             anomaly.explanation = format!("{text}. Note that {note}.");
         }
