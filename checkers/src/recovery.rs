@@ -222,6 +222,14 @@ fn unanswered_requests<'a>(
     }
     // Only a run repeats an argument, so otherwise any later answer counts if there is no key.
     let latest = last_answers(finals().filter(is_answer));
+    // A watch may wait for the next change, which never comes.
+    for request in requests.values_mut().filter(|it| latest.contains_key(&(it.node, false))) {
+        let waits = |op: OpView<'_>| {
+            op.f().as_str() == "watch"
+                && (op.outcome == EventType::Info || op.error_label() == Some("timeout"))
+        };
+        request.is_unclear |= history.op_at(request.last).is_some_and(waits);
+    }
     let has_nodes = has_nodes(history);
     // Many aborts may be due to a lock that is stuck.
     let few_abort = finals().filter(is_abort).count() <= finals().filter(is_answer).count();

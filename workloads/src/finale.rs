@@ -144,10 +144,12 @@ pub struct FinalPhase {
     open: BTreeMap<usize, OpenTask>,
     /// The tasks that wait for a thread or for the time of their next attempt, in this order.
     due: BTreeSet<(Nanos, usize)>,
-    /// The clients that have the state of a task.
+    /// The clients that have the state of a task, or for which it waits.
     clients: BTreeMap<usize, Process>,
     /// The task that each thread runs, with its request.
     in_flight: BTreeMap<usize, (usize, Request)>,
+    /// The threads whose last operation succeeded, so that a task may wait for them.
+    working: BTreeSet<usize>,
     /// The nodes whose tasks were moved behind the others.
     postponed: BTreeSet<NodeId>,
     turn: RoundRobin,
@@ -311,7 +313,10 @@ impl Generator for FinalPhase {
             return;
         }
         let Some((number, request)) = self.in_flight.remove(&thread) else { return };
+        self.working.remove(&thread);
+        self.working.extend((event.kind == EventType::Ok).then_some(thread));
         let Some(open) = self.open.get_mut(&number) else { return };
+        let mut skipped = None;
         let (now, progress) = (event.time, open.task.update(event));
         if matches!(progress, Progress::New | Progress::Complete) {
             self.progress = now;
@@ -329,6 +334,7 @@ impl Generator for FinalPhase {
             // The client has not had its turn yet.
             Progress::Partial if open.task.asks_all_clients() => {
                 open.asked.remove(&thread);
+                skipped = self.clients.contains_key(&number).then_some(thread);
                 Duration::ZERO
             }
             Progress::Same | Progress::Partial => {
@@ -337,9 +343,11 @@ impl Generator for FinalPhase {
                 let is_answered = progress == Progress::Same && open.failing.is_empty();
                 // A database that works off a backlog may reach the key of this task last.
                 let is_over = is_answered && after(since.max(self.progress), self.recovery) <= now;
-                // Two rounds, because a client may be busy when it is its turn.
+                // Two rounds, and then the clients that were always busy when it was their turn.
                 let rounds = if open.task.asks_all_clients() { 2 } else { 0 };
-                if is_over && open.answers >= rounds * context.threads.len() {
+                let is_skipped = |it: &&usize| rounds > 0 && open.asked.get(it) < Some(&since);
+                skipped = self.working.iter().find(is_skipped).filter(|_| is_over).copied();
+                if is_over && open.answers >= rounds * context.threads.len() && skipped.is_none() {
                     return self.close(number);
                 }
                 if is_over { Duration::ZERO } else { pause(since, now) }
@@ -348,7 +356,7 @@ impl Generator for FinalPhase {
         // While the clock is stopped, a few random failures must not add up to the recovery time.
         let is_stopped = open.quiet.is_some() && !open.failing.is_empty();
         let pause = if is_stopped { PAUSE_MIN } else { pause };
-        match open.task.client() {
+        match open.task.client().or(skipped.map(|thread| context.threads[thread])) {
             Some(client) => self.clients.insert(number, client),
             None => self.clients.remove(&number),
         };

@@ -123,10 +123,7 @@ impl Comparison {
         let mut add = |name, about, text: fn(&Service) -> Option<String>| {
             add(name, about, &|column| text(column.service.as_ref()?));
         };
-        add("anomalies", "", |run| {
-            let counts = run.anomalies.iter().map(|(kind, count)| format!("{kind} ×{count}"));
-            Some(counts.collect::<Vec<_>>().join(", "))
-        });
+        add("anomalies", "", |run| Some(run.describe_anomalies()));
         if self.has_in_doubt_locks() {
             add("longest in-doubt lock", LONGEST_IN_DOUBT_LOCK, |run| {
                 let longest = run.longest_in_doubt_lock_ms;

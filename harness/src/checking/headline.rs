@@ -337,6 +337,18 @@ fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
     counts
 }
 
+/// Returns the types of anomaly of which the history may have more than were counted.
+pub fn lower_bounds(verdict: &Verdict) -> Vec<String> {
+    let stops = |kind| verdict.anomalies.iter().any(|it| it.kind == kind && stops_early(it));
+    let open = counts(verdict).into_iter().filter(|(kind, count)| !count.is_exact || stops(*kind));
+    open.map(|(kind, _)| kind.to_owned()).collect()
+}
+
+/// Checks whether the checker of an anomaly stops at the first violation of each key or model.
+fn stops_early(anomaly: &Anomaly) -> bool {
+    [linearizable::CHECKER, consistency::CHECKER].contains(&anomaly.checker.as_str())
+}
+
 /// Counts the anomalies of one type that are not in doubt. Two checkers or models may report the
 /// same ones.
 fn count_certain<'a>(anomalies: impl Iterator<Item = &'a Anomaly>, kind: &str) -> usize {
@@ -353,9 +365,7 @@ pub fn count_more(verdict: &Verdict, shown: &[&Anomaly], noun: &str) -> Option<S
     let shown = counts.iter().map(|(kind, _)| count_certain(shown.iter().copied(), kind)).sum();
     let total: usize = counts.iter().map(|(_, count)| count.number).sum();
     let is_exact = counts.iter().all(|(_, count)| count.is_exact || count.number == 1);
-    // These checkers stop at the first violation of each key or model.
-    let stopping = [linearizable::CHECKER, consistency::CHECKER];
-    let stops = verdict.anomalies.iter().any(|it| stopping.contains(&it.checker.as_str()));
+    let stops = verdict.anomalies.iter().any(stops_early);
     let at_least = if is_exact && !stops { "" } else { "at least " };
     let more = total.checked_sub(shown).filter(|more| *more > 0)?;
     Some(format!("{at_least}{}", text::count(more, noun)))

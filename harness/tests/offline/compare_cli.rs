@@ -163,6 +163,15 @@ fn compare_checks_a_multi_register_and_takes_no_feed_for_a_list() {
 }
 
 #[test]
+fn a_count_that_stops_at_one_for_each_key_is_a_lower_bound() {
+    let bench = tempfile::tempdir().unwrap();
+    let args =
+        "compare --sim --seed 1 -t 3s -r 150 --targets raft-kv:bug=follower-read -w register";
+    let text = expect(&quorate(bench.path(), &Vec::from_iter(args.split(' '))), 0);
+    assert!(text.contains("stale-read ≥"), "{text}");
+}
+
+#[test]
 fn histories_are_compared_side_by_side() {
     let bench = tempfile::tempdir().unwrap();
     torn(&bench.path().join("torn.jsonl"));

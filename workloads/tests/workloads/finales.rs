@@ -75,6 +75,37 @@ fn queues_are_drained_until_every_message_has_come() {
     }
 }
 
+/// A queue that loses all messages. Each client waits a little longer for one than the previous.
+struct Waits;
+
+impl System for Waits {
+    fn latency(&mut self, client: Process, _: &Invocation) -> u64 {
+        let Process::Client(number) = client else { unreachable!() };
+        400_000_000 + number * 1_000_000
+    }
+
+    fn complete(&mut self, _: Process, sent: &Invocation) -> Completion {
+        Completion { kind: EventType::Ok, value: sent.value.clone(), error: None }
+    }
+}
+
+/// Any of the clients may have prefetched the message.
+#[test]
+fn a_message_is_lost_only_after_all_clients_have_asked_for_it() {
+    let nodes = [NodeId(1), NodeId(2), NodeId(3)];
+    for clients in 2..=6 {
+        let setup = Setup::clients(clients);
+        let mut sent = (0..3).map(|at| Invocation::new("enqueue").key(format!("q{at}")).value(7));
+        let main = simulate(&mut from_fn(move |_, _| sent.next()), &setup, &mut Waits);
+        let finale = construct("queue", &[], &nodes).finale(recorded(&main).events());
+        let mut finale = finale.recovery(std::time::Duration::from_secs(3));
+        let events = simulate(&mut finale, &setup, &mut Waits);
+        let asked: std::collections::BTreeSet<_> =
+            events.iter().map(|it| (&it.key, it.process)).collect();
+        assert_eq!((asked.len(), finale.unfinished()), (3 * clients, None));
+    }
+}
+
 #[test]
 fn a_short_drain_still_returns_the_dead_letters() {
     let options = ["queues=1".to_owned(), "dead-letters=1".to_owned()];

@@ -129,9 +129,10 @@ pub(super) fn merge_marks(drafts: &mut [Draft]) -> Option<(Name, Value)> {
     // Faults may have been added. But the recovery of a node depends on its answers for all keys.
     let faults = drafts.iter().filter(|it| is_fault(it) && it.f.as_str() != FINAL_PHASE).count();
     // A file that Quorate has numbered anew may still have the marks of its parts.
-    let is_whole = counts[0] == all && drafts.iter().zip(0..).all(|(it, at)| it.index == Some(at));
-    if sum == all || is_whole || sum == all - faults as i64 {
-        return Some((FROM_START.into(), sum.min(all).into()));
+    let is_whole = counts[0] == all
+        && drafts.iter().zip(0..).all(|(it, at)| it.index.is_none_or(|it| it == at));
+    if is_whole || sum == all - faults as i64 {
+        return Some((FROM_START.into(), all.into()));
     }
     (sum < all && drafts[0].index != Some(0)).then(|| (EXCERPT.into(), true.into()))
 }

@@ -68,6 +68,8 @@ pub struct Service {
     pub worst_node: Option<f64>,
     /// The number of anomalies of each type.
     pub anomalies: BTreeMap<String, u64>,
+    /// The types whose number is only a lower bound.
+    pub at_least: Vec<String>,
     /// The longest time that an in-doubt transaction kept a key locked, in milliseconds.
     pub longest_in_doubt_lock_ms: Option<f64>,
     /// The number of messages that the nodes sent per successful operation of the load.
@@ -148,6 +150,7 @@ impl Service {
             without_partition: share(ops().filter(|op| !began_in(&partitions, op))),
             worst_node,
             anomalies: anomalies(run),
+            at_least: crate::checking::headline::lower_bounds(&run.verdict),
             longest_in_doubt_lock_ms: in_doubt_locks::longest(history)
                 .map(|block| ms(block.length().0)),
             messages_per_operation: sent.map(|sent| sent as f64 / done as f64),
@@ -156,6 +159,13 @@ impl Service {
             pacelc: worst_node.map(|worst| pacelc_letters(worst, consistent, fault_free)),
             warning,
         }
+    }
+
+    /// Lists the anomalies with their numbers, such as `lost-write ×3, stale-read ≥1`.
+    pub fn describe_anomalies(&self) -> String {
+        let sign = |kind| if self.at_least.contains(kind) { '≥' } else { '×' };
+        let counts = self.anomalies.iter().map(|(kind, n)| format!("{kind} {}{n}", sign(kind)));
+        crate::text::join(counts, ", ")
     }
 
     /// Describes how the node that suffered most served during partitions.
