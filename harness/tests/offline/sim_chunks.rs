@@ -65,5 +65,9 @@ fn invariants_detect_the_bugs_where_they_happen() {
 #[test]
 fn a_deposed_master_may_forget_what_only_it_knew() {
     let plan = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/chunks_deposed_master.json");
-    expect(&quorate(tempfile::tempdir().unwrap().path(), &["sim", "--plan", plan]), 0);
+    let text = expect(&quorate(tempfile::tempdir().unwrap().path(), &["sim", "--plan", plan]), 2);
+    // The run ends without a violation, but its faults leave no time for a poll.
+    let parts =
+        ["log       valid", "recovery  valid", "UNKNOWN: no poll succeeded during the load"];
+    assert!(parts.iter().all(|part| text.contains(part)), "{text}");
 }

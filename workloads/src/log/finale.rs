@@ -94,7 +94,7 @@ impl<'a> Stops<'a> {
             let (client, node) = (event.process(), event.node().unwrap_or_default());
             match event.f().as_str() {
                 "assign" | "subscribe" => {
-                    _ = assigned.insert(client, event.value().items_or_self())
+                    _ = assigned.insert(client, event.value().items_or_self());
                 }
                 "poll" => {
                     for key in assigned.get(&client).copied().unwrap_or_default() {

@@ -125,7 +125,9 @@ pub(super) fn merge_marks(drafts: &mut [Draft]) -> Option<(Name, Value)> {
     let marks = drafts.iter().flat_map(|it| &it.extra).filter(|it| it.0.as_str() == FROM_START);
     let counts: Vec<i64> = marks.filter_map(|it| it.1.as_int()).collect();
     let (sum, all) = (counts.iter().copied().reduce(i64::saturating_add)?, drafts.len() as i64);
-    drafts.iter_mut().for_each(|draft| set_field(&mut draft.extra, FROM_START, None));
+    for draft in &mut *drafts {
+        set_field(&mut draft.extra, FROM_START, None);
+    }
     // Faults may have been added. But the recovery of a node depends on its answers for all keys.
     let faults = drafts.iter().filter(|it| is_fault(it) && it.f.as_str() != FINAL_PHASE).count();
     // A file that Quorate has numbered anew may still have the marks of its parts.
