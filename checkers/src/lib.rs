@@ -76,6 +76,7 @@
 
 pub mod ambiguity;
 pub mod availability;
+mod bisection;
 pub mod checker;
 pub mod consistency;
 pub mod convergence;

@@ -111,6 +111,11 @@ pub fn check(history: &History, request: &Request) -> Verdict {
     if verdict.valid == Valid::False {
         verdict.notes.extend(history.note_on_ties());
     }
+    let mut reads = history.ops().filter(|op| op.verb() == "read" || may_read(op)).peekable();
+    let is_blind = reads.peek().is_some() && reads.all(|op| op.outcome != EventType::Ok);
+    if verdict.valid == Valid::True && is_blind {
+        verdict.notes.push("none of the reads succeeded".to_owned());
+    }
     // The search for a longest prefix knows no deadlines.
     let in_depth = request.in_depth && request.claims.variant == linearizable::Variant::Plain;
     if let Some(object) = request.claims.objects.first().filter(|_| in_depth) {
@@ -321,11 +326,6 @@ fn missing_evidence(history: &History) -> Option<&'static str> {
         let has_asked = history.ops().any(asks) && having(EventType::Info).next().is_some();
         return (has_asked || history.names().contains("txn")).then_some(NO_SUCCESS);
     }
-    let is_read = |step: &Value| matches!(step.as_list(), Some([f, ..]) if matches!(f.as_str(), Some("r" | "rp")));
-    let may_read = |op: &OpView<'_>| {
-        doubts::lacks_steps(*op)
-            || transactions::request(op).as_list().unwrap_or_default().iter().any(is_read)
-    };
     let mut readers = having(EventType::Ok).filter(may_read).peekable();
     let lacks_results =
         readers.peek().is_some() && readers.all(|op| op.output() == Some(&Value::Null));
@@ -333,6 +333,13 @@ fn missing_evidence(history: &History) -> Option<&'static str> {
         op.verb() == "txn" && matches!(op.output().and_then(Value::as_list), Some([]))
     };
     (lacks_results || having(EventType::Ok).all(is_empty)).then_some(NO_RESULTS)
+}
+
+/// Checks whether an operation is a transaction that reads, or whose steps are unknown.
+fn may_read(op: &OpView<'_>) -> bool {
+    let is_read = |step: &Value| matches!(step.as_list(), Some([f, ..]) if matches!(f.as_str(), Some("r" | "rp")));
+    doubts::lacks_steps(*op)
+        || transactions::request(op).as_list().unwrap_or_default().iter().any(is_read)
 }
 
 /// Checks whether an operation only prepares others. Clients of logs may do that without a server.

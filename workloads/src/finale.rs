@@ -15,7 +15,7 @@
 use crate::generator::source::RoundRobin;
 use crate::generator::{Context, Generator, Invocation, Next, after, earlier};
 use quorate_checkers::history::{Event, EventType, Events, Nanos, Process};
-use quorate_checkers::value::Name;
+use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -95,6 +95,8 @@ type Request = (Name, Option<NodeId>);
 /// A task in progress.
 struct OpenTask {
     task: Box<dyn Task>,
+    /// The key of its last operation.
+    key: Option<Value>,
     /// When the database began to answer without any news, plus the time of its failures since.
     quiet: Option<Nanos>,
     /// When its last attempt began.
@@ -112,7 +114,8 @@ struct OpenTask {
 impl OpenTask {
     fn new(task: Box<dyn Task>, now: Nanos) -> OpenTask {
         let (failing, asked) = (BTreeMap::new(), BTreeMap::new());
-        OpenTask { task, quiet: None, tried: now, ended: now, failing, asked, answers: 0 }
+        let (key, quiet) = (None, None);
+        OpenTask { task, key, quiet, tried: now, ended: now, failing, asked, answers: 0 }
     }
 
     /// Processes the end of an attempt. The quiet time begins anew after news, and after a request
@@ -142,6 +145,8 @@ pub struct FinalPhase {
     /// The tasks of each stage. A stage begins when the one before it is over.
     stages: VecDeque<Vec<Box<dyn Task>>>,
     open: BTreeMap<usize, OpenTask>,
+    /// The tasks that have asked all clients in vain. They may be opened again.
+    settled: BTreeMap<usize, OpenTask>,
     /// The tasks that wait for a thread or for the time of their next attempt, in this order.
     due: BTreeSet<(Nanos, usize)>,
     /// The clients that have the state of a task, or for which it waits.
@@ -219,9 +224,20 @@ impl FinalPhase {
         }
     }
 
-    fn close(&mut self, number: usize) {
-        self.open.remove(&number);
+    fn close(&mut self, number: usize) -> Option<(usize, OpenTask)> {
         self.clients.remove(&number);
+        self.open.remove_entry(&number)
+    }
+
+    /// Begins the wait for a queue anew at all nodes, because its messages may return at any.
+    fn wait_anew(&mut self, key: Option<&Value>, now: Nanos) {
+        for (number, open) in self.settled.extract_if(.., |_, it| it.key.as_ref() == key) {
+            self.open.insert(number, open);
+            self.due.insert((now, number));
+        }
+        for open in self.open.values_mut().filter(|it| it.key.as_ref() == key) {
+            open.quiet = open.quiet.map(|_| now);
+        }
     }
 
     /// Lets the tasks of other nodes go first, because a node that hangs would occupy all clients.
@@ -301,6 +317,7 @@ impl Generator for FinalPhase {
             self.turn.take(&[thread]);
             open.tried = now;
             let invocation = open.task.next(context.threads[thread]);
+            open.key.clone_from(&invocation.key);
             self.in_flight.insert(thread, (entry.1, (invocation.f.clone(), invocation.node)));
             return Next::Op { thread, invocation };
         }
@@ -323,8 +340,9 @@ impl Generator for FinalPhase {
             open.asked.remove(&thread);
         }
         open.end(request, progress, now, self.recovery);
+        let asks_all = open.task.asks_all_clients();
         let pause = match progress {
-            Progress::Complete => return self.close(number),
+            Progress::Complete => return drop(self.close(number)),
             Progress::New => Duration::ZERO,
             Progress::Failed => {
                 self.failed = self.failed.max(open.tried);
@@ -332,7 +350,7 @@ impl Generator for FinalPhase {
                 pause(self.progress, now)
             }
             // The client has not had its turn yet.
-            Progress::Partial if open.task.asks_all_clients() => {
+            Progress::Partial if asks_all => {
                 open.asked.remove(&thread);
                 skipped = self.clients.contains_key(&number).then_some(thread);
                 Duration::ZERO
@@ -342,13 +360,15 @@ impl Generator for FinalPhase {
                 let since = *open.quiet.get_or_insert(now);
                 let is_answered = progress == Progress::Same && open.failing.is_empty();
                 // A database that works off a backlog may reach the key of this task last.
-                let is_over = is_answered && after(since.max(self.progress), self.recovery) <= now;
-                // Two rounds, and then the clients that were always busy when it was their turn.
-                let rounds = if open.task.asks_all_clients() { 2 } else { 0 };
-                let is_skipped = |it: &&usize| rounds > 0 && open.asked.get(it) < Some(&since);
+                let end = after(since.max(self.progress), self.recovery);
+                let is_over = is_answered && end <= now;
+                // Two rounds. Any client may get a redelivery until the end, so each asks after it.
+                let rounds = if asks_all { 2 } else { 0 };
+                let is_skipped = |it: &&usize| rounds > 0 && open.asked.get(it) < Some(&end);
                 skipped = self.working.iter().find(is_skipped).filter(|_| is_over).copied();
                 if is_over && open.answers >= rounds * context.threads.len() && skipped.is_none() {
-                    return self.close(number);
+                    let closed = self.close(number);
+                    return self.settled.extend(closed.filter(|_| asks_all));
                 }
                 if is_over { Duration::ZERO } else { pause(since, now) }
             }
@@ -368,6 +388,10 @@ impl Generator for FinalPhase {
             self.postpone(node, now);
         }
         self.due.insert((after(now, pause), number));
+        let is_late = progress == Progress::New && !self.settled.is_empty();
+        if asks_all && (progress == Progress::Failed || is_late) {
+            self.wait_anew(event.key.as_ref(), now);
+        }
     }
 }
 

@@ -89,16 +89,8 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
             return (node - self.nodes.start) as usize + 1;
         }
         let (slot, position) = (self.views.slot(node), self.views.registers.position(node));
-        let (mut low, mut high) = (0, self.nodes.len());
-        while low < high {
-            let middle = usize::midpoint(low, high);
-            if self.count(middle, slot) > position {
-                high = middle;
-            } else {
-                low = middle + 1;
-            }
-        }
-        low
+        let is_unseen = |after: usize| Some(self.count(after - 1, slot) <= position);
+        crate::bisection::last_fitting(0..self.nodes.len() + 1, is_unseen).unwrap_or_default()
     }
 
     /// Derives the demands of the read at this index.

@@ -141,10 +141,7 @@ fn by_lifetimes(
         && let Some(first) = lifetimes.unknown.first().copied()
     {
         let untaken = lifetimes.all.clone();
-        match kind {
-            ModelKind::Queue => queue::assign(container, &mut lifetimes),
-            _ => assign_unknown_takes(container, &mut lifetimes, |_| 0),
-        }
+        deadlines::assign(container, kind, &mut lifetimes);
         // The first contradiction may be one that these takes explain, so it is not reported.
         fault = decide(&lifetimes);
         if fault.is_some() {
@@ -215,21 +212,6 @@ impl UnknownTakes<'_> {
             }
         }
         self.can_fit(lifetimes, next + 1)
-    }
-}
-
-/// Assigns the takes of unknown items, by invocation, to the items that nobody is known to have
-/// taken: by their deadlines, and then the oldest first.
-fn assign_unknown_takes(
-    container: &ContainerCalls<'_>,
-    lifetimes: &mut Lifetimes,
-    deadline: impl Fn(&Lifetime) -> u32,
-) {
-    let mut waiting: Vec<_> = lifetimes.all.iter_mut().filter(|item| item.take == NONE).collect();
-    waiting.sort_by_key(|item| (deadline(item), item.add_before));
-    for (item, take) in waiting.into_iter().zip(&lifetimes.unknown) {
-        let invoke = container.calls[*take as usize].invoke;
-        *item = Lifetime { take: *take, ..item.taken_after(invoke) };
     }
 }
 

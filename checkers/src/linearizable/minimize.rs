@@ -285,16 +285,10 @@ impl<'a> Minimizer<'a> {
     fn shortest_prefix(&mut self, needed: Option<i64>) {
         let all = self.best.events().to_vec();
         let before = self.best.events().iter().position(|it| Some(original_index(it)) == needed);
-        let (mut passes, mut fails) = (before.unwrap_or(0), all.len());
-        while fails - passes > 1 && !self.is_over() {
-            let middle = usize::midpoint(passes, fails);
-            let prefix = History::from_events(all[..middle].to_vec()).unwrap_or_default();
-            if self.attempt(prefix) {
-                fails = middle;
-            } else {
-                passes = middle;
-            }
-        }
+        crate::bisection::last_fitting(before.unwrap_or(0)..all.len(), |length| {
+            let prefix = || History::from_events(all[..length].to_vec()).unwrap_or_default();
+            (!self.is_over()).then(|| !self.attempt(prefix()))
+        });
         self.last = self.best.events().last().map(original_index);
         self.fails_earlier = self.without_end(&self.best).valid == Valid::False;
         self.needs_deadlines =

@@ -158,6 +158,7 @@ fn infer_key(
         Ok(intermediate) => intermediate,
         Err(twice) => {
             lists.longest.push(None);
+            reads::among_repeats(table, id, accesses, lists);
             return lists.findings.record_twice(table, id, twice, "appended");
         }
     };

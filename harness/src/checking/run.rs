@@ -2,13 +2,13 @@
 
 use crate::checking::share::{during_and_after_faults, faults_end, is_answered};
 use crate::plan::nemesis::windows::{self, FaultEvent, fault_event};
-use quorate_checkers::checker::{BANK, CAUSAL_REVERSE, Case, Checker, LOCK};
+use quorate_checkers::checker::{BANK, CAUSAL_REVERSE, Case, Checker, LOCK, LONG_FORK};
 use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
 use quorate_workloads::kinds::{self, KINDS, has_changed, has_writes, is_idle};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// If no larger share of the operations succeeds after the first fault, the run has tested nothing.
 const ANSWERED_MIN: f64 = 0.01;
@@ -47,7 +47,9 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     let may_forget = case.claims.transactions.is_some()
         || !case.claims.registers.is_empty()
         || !case.claims.isolation.is_empty()
-        || [&BANK, &CAUSAL_REVERSE].iter().any(|it| case.claims.guarantees.contains(it));
+        || [&BANK, &CAUSAL_REVERSE, &LONG_FORK]
+            .iter()
+            .any(|it| case.claims.guarantees.contains(it));
     if may_forget && let Some(why) = invisible_changes(case.history) {
         return Some(why);
     }
@@ -87,7 +89,8 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
 fn never_succeeded(history: &History) -> Option<&'static str> {
     let end = final_phase::begin(history).map(|event| event.index);
     let is_empty = |it: &Value| it.is_null() || it.is_empty_collection() || *it == 0.into();
-    let finds_nothing = |op: &OpView<'_>| found(op).into_iter().map(is_empty).min() == Some(true);
+    let finds_nothing =
+        |op: &OpView<'_>| found(op).iter().map(|it| is_empty(it.1)).min() == Some(true);
     // Without changes, there is nothing to read.
     history.ops().find(is_change)?;
     let kind = KINDS.iter().find(|(_, is_kind)| {
@@ -156,43 +159,73 @@ fn stuck_locks(history: &History) -> Option<String> {
     })
 }
 
-/// Returns what is wrong if all reads found the same, although many of them ran beside many
-/// changes.
+/// Returns what is wrong if all reads found the same, or only the changes of their own client,
+/// although many of them ran beside many changes.
 pub(super) fn invisible_changes(history: &History) -> Option<String> {
     let end = faults_end(history);
     let (mut first, mut reads, mut changes) = (None, 0, 0);
-    for op in history.ops().filter(|op| op.outcome == EventType::Ok) {
-        changes += usize::from(is_change(&op));
-        for value in found(&op) {
+    // The only client that has written a key, or a value to a key; `None` if several have.
+    let mut writers = BTreeMap::new();
+    let (mut sees_own, mut shared_reads) = (false, 0);
+    for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
+        let client = Some(op.invoke.process());
+        changes += usize::from(op.outcome == EventType::Ok && is_change(&op));
+        for (key, value) in found(&op) {
             let value = if value.is_empty_collection() { &Value::Null } else { value };
-            if *first.get_or_insert(value) != value {
+            let is_own = |item| writers.get(&(key, Some(item))) == Some(&client);
+            if !value.is_null() && value.items_or_self().iter().all(is_own) {
+                sees_own = true;
+            } else if *first.get_or_insert(value) != value {
                 return None;
             }
-            reads += usize::from(op.invoke.time().0 < end);
+            let counts = op.invoke.time().0 < end;
+            let is_shared = writers.get(&(key, None)).is_some_and(|it| *it != client);
+            reads += usize::from(counts);
+            shared_reads += usize::from(counts && is_shared);
+        }
+        for entry in written(&op).flat_map(|(key, value)| [(key, None), (key, Some(value))]) {
+            writers.entry(entry).or_insert(client).take_if(|it| Some(*it) != client);
         }
     }
-    let value = first.filter(|_| reads >= SUCCESSES_MIN && changes >= SUCCESSES_MIN)?;
-    let value = if value.is_null() { "nothing".to_owned() } else { value.to_string() };
-    Some(format!(
-        "no change became visible to other operations: all read {value}. Check that the client \
-         commits, and that it reads from where it writes"
-    ))
+    let reads = if sees_own { shared_reads } else { reads };
+    let value = first.filter(|it| !it.is_null()).map_or("nothing".to_owned(), Value::to_string);
+    let own = if sees_own { " or the changes of their own client" } else { "" };
+    (reads >= SUCCESSES_MIN && changes >= SUCCESSES_MIN).then(|| {
+        format!(
+            "no change became visible to other operations: all read {value}{own}. Check that the \
+             client commits, and that it reads from where it writes"
+        )
+    })
 }
 
 fn is_change(op: &OpView<'_>) -> bool {
     kinds::is_change(op.f(), op.input())
 }
 
-/// Returns the values that an operation read before it changed anything.
-fn found<'a>(op: &OpView<'a>) -> Vec<&'a Value> {
+/// A key, and a value that was read from it or written to it.
+type Access<'a> = (Option<&'a Value>, &'a Value);
+
+/// Returns the key and the value of a step of a transaction, if it has one of these names.
+fn access<'a>(step: &'a Value, names: [&str; 2]) -> Option<Access<'a>> {
+    let [f, key, value] = step.as_list()? else { return None };
+    names.contains(&f.as_str()?).then_some((Some(key), value))
+}
+
+/// Returns what an operation read before it changed anything.
+fn found<'a>(op: &OpView<'a>) -> Vec<Access<'a>> {
     if op.input().is_null() {
-        return Vec::from_iter(op.output());
+        return Vec::from_iter(op.output().map(|value| (op.key(), value)));
     }
-    let read = |step: &'a Value| match step.as_list() {
-        Some([f, _, value]) if matches!(f.as_str(), Some("r" | "rp")) => Some(value),
-        _ => None,
-    };
-    op.output().and_then(Value::as_list).unwrap_or_default().iter().map_while(read).collect()
+    let steps = op.output().and_then(Value::as_list).unwrap_or_default();
+    steps.iter().map_while(|step| access(step, ["r", "rp"])).collect()
+}
+
+/// Returns what an operation writes or appends.
+fn written<'a>(op: &OpView<'a>) -> impl Iterator<Item = Access<'a>> {
+    let (key, items) = (op.key(), op.input().items_or_self());
+    let single = items.last().filter(|_| key.is_some() && is_change(op));
+    let steps = items.iter().filter_map(|step| access(step, ["w", "append"]));
+    steps.chain(single.map(|value| (key, value)))
 }
 
 #[cfg(test)]
@@ -228,6 +261,21 @@ mod tests {
             let steps = format!(r#"[["r",1,null],["rp",true,{rows}],["w",1,1]]"#);
             let history = history(&vec![op("txn", &steps, Some("ok")); 20]);
             assert_eq!(invisible_changes(&history).is_none(), is_visible);
+        }
+    }
+
+    #[test]
+    fn a_change_must_become_visible_to_another_client() {
+        // Two clients take turns. Each reads the value that was written `age` turns before.
+        for (age, keys, is_visible) in [(1, 1, true), (2, 1, false), (2, 2, true)] {
+            let turn = |at: i64| {
+                let (key, seen) = (at % keys, Some(at - age).filter(|it| *it >= 0));
+                let steps = serde_json::json!([["r", key, seen], ["w", key, at]]).to_string();
+                let own = |line: &String| format!("{}{}", at % 2, &line[1..]);
+                op("txn", &steps, Some("ok")).iter().map(own).collect()
+            };
+            let history = history(&(0..30).map(turn).collect::<Vec<_>>());
+            assert_eq!(invisible_changes(&history).is_none(), is_visible, "{age} {keys}");
         }
     }
 

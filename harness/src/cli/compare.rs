@@ -29,9 +29,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Workload options that need a feature which a client may lack, and would then seem to violate.
-const FEATURES: [&str; 8] =
-    ["dead-letters", "long", "progress", "subscribe", "txn", "type", "versions", "views"];
+/// Workload options that need a feature which a client may lack, or change what it must guarantee.
+const FEATURES: &str =
+    "dead-letters lease long negative-balances progress subscribe tokens txn type versions views";
 const TWO_SECRETS: &str = "an option with the name of a password has different values, but \
                            $QUORATE_PASSWORD has only one: rename it, or set it in each target file";
 
@@ -283,7 +283,7 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
     // Targets get each other's workload options, but their own prevail. Otherwise a target without
     // compare-and-set, for example, would not run the same operations as the others.
     let mut all: Vec<_> = plans.iter().rev().flat_map(|it| it.0.workload_options.clone()).collect();
-    all.retain(|(name, value)| value == "0" || !FEATURES.contains(&name.as_str()));
+    all.retain(|(name, value)| value == "0" || FEATURES.split(' ').all(|it| it != name));
     for (plan, _) in &mut plans {
         plan.workload_options = all.iter().cloned().chain(plan.workload_options.clone()).collect();
     }

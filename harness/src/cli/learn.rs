@@ -225,7 +225,7 @@ fn as_json(
     json!({
         "name": exercise.name,
         "story": exercise.story,
-        "report": run.join(file::REPORT),
+        "report": run.join(file::REPORT).to_string_lossy(),
         "choices": choices.iter().map(|(text, _)| text).collect::<Vec<_>>(),
         "hints": exercise.hints[..done.hints],
         "answers": answers,

@@ -101,6 +101,10 @@ impl<'a> Execution<'a> {
         self.waiting.get(&session).is_some_and(|(.., answer)| !answer.is_finished())
     }
 
+    fn waiters(&self) -> usize {
+        self.waiting.keys().filter(|session| self.is_waiting(**session)).count()
+    }
+
     /// Starts a step, and returns when it is done or waits for a lock.
     async fn take(&mut self, step: &'a Step) -> Result<()> {
         self.finish(step.session).await?;
@@ -134,8 +138,7 @@ impl<'a> Execution<'a> {
         // Some databases do not report that a statement waits.
         let began = Instant::now();
         while !answer.is_finished() && (times > 1 || began.elapsed() < STEP_MAX) {
-            let others = self.waiting.keys().filter(|other| self.is_waiting(**other)).count();
-            let is_slow = began.elapsed() >= WAIT_MIN;
+            let (is_slow, others) = (began.elapsed() >= WAIT_MIN, self.waiters());
             if is_slow && self.database.waits(&session, others).await? && !answer.is_finished() {
                 self.results[place].waited = true;
                 break;
@@ -145,6 +148,11 @@ impl<'a> Execution<'a> {
         self.waiting.insert(step.session, (step, place, answer));
         if !self.results[place].waited {
             self.finish(step.session).await?;
+        }
+        // The steps for which this one has released a lock must end before the next one begins.
+        let (ends, ended) = (matches!(&*step.sql, "commit" | "rollback"), Instant::now());
+        while ends && self.waiters() > 0 && ended.elapsed() < WAIT_MIN {
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }

@@ -199,6 +199,26 @@ fn a_new_process_is_a_new_session() {
     assert!(code == Some(0) && folder.path().join("failed").exists(), "{code:?} {stderr}");
 }
 
+/// Each process sees only its own appends. One of them breaks down at a poll after an append.
+#[test]
+fn a_new_process_is_a_new_session_of_a_list() {
+    for end in ["exit", r#"echo '{"type":"info"}'; continue"#] {
+        let client = r#"while read -r next; do
+            key=${next#*'"key":"'}; key=${key%%'"'*}; key=${key##*-}; value=${next##*:}
+            eval "all=\$v_$key"
+            case $next in
+                *'"send"'*) eval "v_$key=$all,[$((at+=1)),${value%?}]"; value=null;;
+                *) if [ "$all" ] && mkdir failed; then END; fi; value="[${all#,}]";;
+            esac
+            echo '{"type":"ok","value":'$value'}'; done"#;
+        let lines = "promises = { list = 'causal' }\nworkload_options = { keys = 1 }";
+        let (folder, code, stderr) = run_with(&client.replace("END", end), lines, "-t 1s -c 1");
+        let history = fs::read_to_string(folder.path().join("results/latest/history.jsonl"));
+        assert!(history.unwrap().contains(r#""type":"info","f":"read""#), "{stderr}");
+        assert_ne!(code, Some(1), "{stderr}");
+    }
+}
+
 /// The node is down until the load ends, so each client has met a process that could not start.
 #[test]
 fn failures_during_a_fault_do_not_count_after_it() {

@@ -89,7 +89,7 @@ pub enum Op {
         ops: Vec<MicroOp>,
         /// How long a client of an SQL database waits before the last operation of the
         /// transaction, in milliseconds. Other clients ignore it.
-        #[serde(default, skip_serializing_if = "is_zero")]
+        #[serde(default, skip_serializing_if = "crate::sim::is_default")]
         pause_ms: u64,
     },
     /// Begins an interactive transaction.
@@ -113,11 +113,6 @@ pub enum Op {
         /// The transaction.
         txn: TxnId,
     },
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde requires this signature")]
-fn is_zero(number: &u64) -> bool {
-    *number == 0
 }
 
 /// A response.

@@ -89,7 +89,7 @@ impl System for Waits {
     }
 }
 
-/// Any of the clients may have prefetched the message.
+/// Any of the clients may have prefetched the message, also at the very end of the recovery time.
 #[test]
 fn a_message_is_lost_only_after_all_clients_have_asked_for_it() {
     let nodes = [NodeId(1), NodeId(2), NodeId(3)];
@@ -100,9 +100,47 @@ fn a_message_is_lost_only_after_all_clients_have_asked_for_it() {
         let finale = construct("queue", &[], &nodes).finale(recorded(&main).events());
         let mut finale = finale.recovery(std::time::Duration::from_secs(3));
         let events = simulate(&mut finale, &setup, &mut Waits);
-        let asked: std::collections::BTreeSet<_> =
-            events.iter().map(|it| (&it.key, it.process)).collect();
+        let late = events.iter().filter(|it| it.time.0 >= 3_400_000_000);
+        let asked: std::collections::BTreeSet<_> = late.map(|it| (&it.key, it.process)).collect();
         assert_eq!((asked.len(), finale.unfinished()), (3 * clients, None));
+    }
+}
+
+/// An empty queue. The request with this number fails after two seconds.
+struct FailsOnce {
+    left: i32,
+    slow: Option<Process>,
+}
+
+impl System for FailsOnce {
+    fn latency(&mut self, client: Process, _: &Invocation) -> u64 {
+        self.left -= 1;
+        self.slow = self.slow.or((self.left == 0).then_some(client));
+        if self.left == 0 { 2_000_000_000 } else { 1_000_000 }
+    }
+
+    fn complete(&mut self, client: Process, _: &Invocation) -> Completion {
+        let failed = self.slow.take_if(|it| *it == client);
+        let kind = failed.map_or(EventType::Ok, |_| EventType::Fail);
+        Completion { kind, value: Value::Null, error: None }
+    }
+}
+
+/// A message whose delivery fails at one node may return at another, whose wait may have ended.
+#[test]
+fn a_failed_dequeue_prolongs_the_wait_at_all_nodes() {
+    let (setup, recovery) = (Setup::clients(3), std::time::Duration::from_secs(3));
+    let nodes = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
+    let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
+    let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut Waits);
+    for left in 1..=76 {
+        let finale = construct("queue", &[], &nodes).finale(recorded(&main).events());
+        let mut queue = FailsOnce { left, slow: None };
+        let events = simulate(&mut finale.recovery(recovery), &setup, &mut queue);
+        let failed = events.iter().find(|it| it.kind == EventType::Fail).unwrap().time.0;
+        let late = events.iter().filter(|it| it.time.0 >= failed + 3_000_000_000);
+        let asked: std::collections::BTreeSet<_> = late.map(|it| (&it.node, it.process)).collect();
+        assert_eq!(asked.len(), 4 * 3, "{left}");
     }
 }
 

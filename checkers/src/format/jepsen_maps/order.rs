@@ -122,9 +122,12 @@ fn begins_again(drafts: &[Draft]) -> Option<&Draft> {
 /// Replaces the marks of complete parts by a field for the whole file, which it returns. Otherwise,
 /// the mark of one key would vouch for a part of another.
 pub(super) fn merge_marks(drafts: &mut [Draft]) -> Option<(Name, Value)> {
-    let marks = drafts.iter().flat_map(|it| &it.extra).filter(|it| it.0.as_str() == FROM_START);
-    let counts: Vec<i64> = marks.filter_map(|it| it.1.as_int()).collect();
+    let mark = |it: &Draft| it.extra.iter().find(|it| it.0.as_str() == FROM_START)?.1.as_int();
+    let counts: Vec<i64> = drafts.iter().filter_map(mark).collect();
     let (sum, all) = (counts.iter().copied().reduce(i64::saturating_add)?, drafts.len() as i64);
+    let mut lines: BTreeMap<_, i64> = BTreeMap::new();
+    drafts.iter().for_each(|it| *lines.entry(&it.key).or_default() += 1);
+    let is_complete = drafts.iter().all(|it| mark(it) <= Some(lines[&it.key]));
     for draft in &mut *drafts {
         set_field(&mut draft.extra, FROM_START, None);
     }
@@ -133,7 +136,7 @@ pub(super) fn merge_marks(drafts: &mut [Draft]) -> Option<(Name, Value)> {
     // A file that Quorate has numbered anew may still have the marks of its parts.
     let is_whole = counts[0] == all
         && drafts.iter().zip(0..).all(|(it, at)| it.index.is_none_or(|it| it == at));
-    if is_whole || sum == all - faults as i64 {
+    if is_whole || is_complete && sum == all - faults as i64 {
         return Some((FROM_START.into(), all.into()));
     }
     (sum < all && drafts[0].index != Some(0)).then(|| (EXCERPT.into(), true.into()))
@@ -292,7 +295,10 @@ fn skips_indices(drafts: &[Draft]) -> bool {
 
 /// Returns whether the file has no times, and its indices begin again with other processes.
 fn has_unordered_parts(drafts: &[Draft]) -> bool {
-    let begins = seams(drafts).map(|(_, at)| at);
+    // The first part may be a single operation, whose two events share an index.
+    let is_short = matches!(drafts, [a, b, c, .., z] if a.index == b.index && b.index == c.index
+        && a.process == b.process && c.index < z.index);
+    let begins = is_short.then_some(2).into_iter().chain(seams(drafts).map(|(_, at)| at));
     let bounds: Vec<_> = [0].into_iter().chain(begins).chain([drafts.len()]).collect();
     let clients = |part: &[usize]| -> BTreeSet<_> {
         // The next part begins before its seam if it omits the index 0.

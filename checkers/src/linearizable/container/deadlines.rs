@@ -13,8 +13,20 @@
 use super::calls::{ContainerCalls, OPEN};
 use super::lifetimes::{Lifetime, Lifetimes, NONE};
 use super::min_tree::MinTree;
+use crate::bisection::last_fitting;
 use crate::linearizable::ModelKind;
 use std::cmp::Ordering;
+
+/// Assigns the unknown takes, in the order of their invocations, to the items by their deadlines,
+/// and then to the oldest first.
+pub(super) fn assign(container: &ContainerCalls<'_>, kind: ModelKind, lifetimes: &mut Lifetimes) {
+    let mut waiting = deadlines(container, kind, lifetimes);
+    waiting.sort_by_key(|(deadline, at)| (*deadline, lifetimes.all[*at].add_before));
+    for ((_, at), take) in waiting.into_iter().zip(&lifetimes.unknown) {
+        let invoke = container.calls[*take as usize].invoke;
+        lifetimes.all[at] = Lifetime { take: *take, ..lifetimes.all[at].taken_after(invoke) };
+    }
+}
 
 /// Returns whether the unknown takes, of which there must be one, can have taken such items that
 /// the lifetimes `fit`; `None` if deadlines do not decide that, or if `fits` gives up. The
@@ -55,24 +67,15 @@ pub(super) fn can_fit(
         if fits_with(waiting.len(), 0)? {
             return Some(true);
         }
-        let item = last_fitting(waiting.len(), |item| fits_with(item, 0))?;
-        let take = last_fitting(item.min(lifetimes.unknown.len()), |take| fits_with(item, take))?;
+        let item = last_fitting(0..waiting.len(), |item| fits_with(item, 0))?;
+        let take =
+            last_fitting(0..item.min(lifetimes.unknown.len()), |take| fits_with(item, take))?;
         // Deadlines only fall, so the loop ends.
         waiting[item].0 =
             begin(take).map(|begin| begin + 1).filter(|new| *new < waiting[item].0)?;
         waiting.sort_unstable();
     }
     None
-}
-
-/// Returns by bisection the last number that fits, given that 0 does and `end` does not.
-fn last_fitting(mut end: usize, mut fits: impl FnMut(usize) -> Option<bool>) -> Option<usize> {
-    let mut last = 0;
-    while last + 1 < end {
-        let middle = last.midpoint(end);
-        if fits(middle)? { last = middle } else { end = middle }
-    }
-    Some(last)
 }
 
 /// Returns the deadline and the index of each item that nobody is known to have taken.

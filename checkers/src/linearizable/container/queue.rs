@@ -10,7 +10,7 @@
 //! Peeks show that an item was the next one at several moments. Then longer cycles are possible,
 //! and are found in the graph of both relations.
 
-use super::calls::{ContainerCalls, OPEN};
+use super::calls::ContainerCalls;
 use super::lifetimes::{Contradiction, Lifetime, Lifetimes, NONE};
 use crate::graph::{Graph, components, precedence};
 
@@ -54,22 +54,4 @@ fn cycle(all: &[Lifetime]) -> Option<Contradiction> {
     let members = components.members();
     let cycle = members.groups().find(|members| members.len() > 1)?;
     Some(Contradiction::Cycle(all[cycle[0] as usize], all[cycle[1] as usize]))
-}
-
-/// Assigns the takes of unknown items to items that nobody is known to have taken. Each such item
-/// has a deadline: the first end of a take of an item that was added after it. The earliest take
-/// is assigned to the item with the earliest deadline.
-pub(super) fn assign(container: &ContainerCalls<'_>, lifetimes: &mut Lifetimes) {
-    let ranks = container.ranks as usize;
-    // For each rank, the first end of a take among the items whose add began at this rank or
-    // later.
-    let mut first_end = vec![OPEN; ranks + 2];
-    for lifetime in &lifetimes.all {
-        first_end[lifetime.add_after as usize] = lifetime.next_before;
-    }
-    for rank in (0..=ranks).rev() {
-        first_end[rank] = first_end[rank].min(first_end[rank + 1]);
-    }
-    let deadline = |lifetime: &Lifetime| first_end[lifetime.add_before as usize + 1];
-    super::assign_unknown_takes(container, lifetimes, deadline);
 }

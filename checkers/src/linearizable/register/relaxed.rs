@@ -35,12 +35,9 @@ pub(in crate::linearizable) fn staleness(
         (_, false) => return Some(KeyStaleness::Invalid),
         _ => {}
     }
-    let (mut wrong, mut right) = (0, last);
-    while right - wrong > 1 && !stop() {
-        let middle = u64::midpoint(wrong, right);
-        if fits(middle)? { right = middle } else { wrong = middle }
-    }
-    (right - wrong == 1).then_some(KeyStaleness::By(Nanos(right)))
+    let is_wrong = |delta: usize| if stop() { None } else { Some(!fits(delta as u64)?) };
+    let wrong = crate::bisection::last_fitting(0..usize::try_from(last).ok()?, is_wrong)?;
+    Some(KeyStaleness::By(Nanos(wrong as u64 + 1)))
 }
 
 /// Moves the start of every read earlier by `delta`. Doubles all positions, so that such a start

@@ -6,8 +6,23 @@ use crate::transactions::access::{Access, Accesses};
 use crate::transactions::finding::{APPEND, Finding, WrongRead, evidence};
 use crate::transactions::kind::{AnomalyKind, KindSet};
 use crate::transactions::scratch::{NONE, Scratch};
-use crate::transactions::table::{Action, Outcome, TxnId, ValueId};
+use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use serde_json::{Map, json};
+use std::collections::BTreeSet;
+
+/// Reports elements that nobody appended, in a list whose order repeated appends leave open.
+pub(super) fn among_repeats(table: &Table, key: KeyId, accesses: &[Access], lists: &mut Lists) {
+    let appended = |it: &Access| if let Action::Append(id) = it.action { Some(id) } else { None };
+    let appended: BTreeSet<_> = accesses.iter().filter_map(appended).collect();
+    for access in accesses.iter().filter(|it| lists.committed.contains(it.txn)) {
+        let elements = table.list_read(access.action).unwrap_or_default().iter().copied();
+        let mut new = elements.skip(table.initial_list().len());
+        if let Some(value) = new.find(|it| !appended.contains(it)) {
+            let shown = WrongRead { table, key, value, reader: access.txn };
+            lists.findings.add_read(AnomalyKind::GarbageRead, shown, None, APPEND);
+        }
+    }
+}
 
 impl Key<'_> {
     /// Checks all reads. Returns the transaction that first read the whole order followed by its

@@ -74,7 +74,7 @@ impl Tally {
             "seed": plan.seed,
             "valid": verdict.valid,
             "why": verdict.why,
-            "folder": done.folder,
+            "folder": done.folder.to_string_lossy(),
             "command": plan.command,
         }));
         if format == Format::Text && verdict.valid == Valid::False {

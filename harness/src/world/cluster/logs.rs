@@ -148,7 +148,9 @@ pub(crate) fn log_excerpt(folder: &Path) -> String {
 /// Returns the last lines of a log with its path; `None` if it is empty.
 pub(crate) fn tail(path: &Path) -> Option<String> {
     let end = end(&mut File::open(path).ok()?).ok()?;
-    let text = secret::mask(&String::from_utf8_lossy(&end));
+    // If the log is longer, this may begin in the middle of a password.
+    let skipped = if end.len() as u64 == BYTES_MAX { end.len() / 8 } else { 0 };
+    let text: String = secret::mask(&String::from_utf8_lossy(&end)).chars().skip(skipped).collect();
     let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     let last = lines.rchunks(LINES_MAX).next()?;
     Some(format!("last lines of {}:\n  {}", path.display(), last.join("\n  ")))

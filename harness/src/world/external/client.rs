@@ -262,7 +262,9 @@ impl CommandClient {
         if answer.kind != Kind::Info && !is_useless {
             self.running.insert(node, running);
         }
-        let read = if let Request::Log(sent) = &sent.request {
+        let read = if let Request::Log(sent) = &sent.request
+            && (answer.kind != Kind::Info || !is_list_read(job))
+        {
             logs::outcome(sent, answer, &self.run_keys).map(Answer::Outcome)
         } else {
             completion(&self.workload, &sent.invocation, &job.invocation, answer)
@@ -309,8 +311,10 @@ impl CommandClient {
         let label = if is_client_at_fault { CLIENT_NOT_READY } else { "client-failed" };
         match job.request {
             _ if error.is_bug() => Answer::ClientBug(with_log(&self.deployment, &why)),
-            Request::Log(_) if was_sent => Answer::Outcome(Outcome::Unknown(why)),
-            Request::Log(_) => Answer::Outcome(Outcome::Refused(format!("{label}: {why}"))),
+            Request::Log(_) if !was_sent => {
+                Answer::Outcome(Outcome::Refused(format!("{label}: {why}")))
+            }
+            Request::Log(_) if !is_list_read(&job) => Answer::Outcome(Outcome::Unknown(why)),
             _ => Answer::Completion(Completion {
                 kind: if was_sent { EventType::Info } else { EventType::Fail },
                 value: job.invocation.value,
@@ -368,6 +372,12 @@ impl Caller for CommandClient {
     }
 }
 
+/// Returns whether a request to a log is a read of the workload `list`, which would record an
+/// unknown outcome as `fail`. But the process is replaced, so only `info` ends its session.
+fn is_list_read(job: &Operation) -> bool {
+    job.invocation.f.as_str() == "read"
+}
+
 /// Adds the end of the clients' stderr to an error.
 pub(crate) fn with_log(deployment: &Deployment, why: &str) -> String {
     let tail = node_logs::tail(&deployment.client_log());
@@ -395,6 +405,9 @@ fn completion(
     mut reply: Reply,
 ) -> Result<Completion, String> {
     let error = reply.fields.remove("error").map(Value::from).filter(|error| !error.is_null());
+    // The receipt of a request is the only result that may be any text.
+    let is_receipt = |value: &&mut serde_json::Value| workload == "once" && value.is_string();
+    reply.fields.get_mut("value").into_iter().filter(is_receipt).for_each(secret::mask_error);
     let result = reply.fields.remove("value").map(Value::from);
     let (kind, value) = match reply.kind {
         Kind::Fail => (EventType::Fail, invocation.value.clone()),

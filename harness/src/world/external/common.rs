@@ -75,7 +75,8 @@ impl From<CallError> for String {
     fn from(error: CallError) -> String {
         use CallError::{ClientBug, Permanent, Refused, Unknown};
         let (Refused(why) | Unknown(why) | Permanent(why) | ClientBug(why)) = error;
-        secret::mask(&why)
+        // A server may answer with a whole page, which would be in the history many times.
+        crate::text::cut(&secret::mask(&why), 1000)
     }
 }
 
