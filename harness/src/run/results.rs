@@ -10,6 +10,7 @@ use quorate_checkers::verdict::{Valid, Verdict};
 use quorate_targets::seed::Seed;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs;
 use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -337,17 +338,31 @@ pub fn replace(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<fs::File>) -> io::Result<()>,
 ) -> Result<()> {
-    let draft = draft_beside(path)
+    let (draft, file) = draft_beside(path)
         .with_context(|| format!("cannot create a temporary file next to {}", path.display()))?;
-    let (file, draft) = draft.into_parts();
     let mut out = BufWriter::new(file);
     let written = write(&mut out).and_then(|()| out.flush());
-    let written = written.and_then(|()| Ok(draft.persist(path)?));
+    let written = written.and_then(|()| fs::rename(&draft, path));
+    if written.is_err() {
+        let _ = fs::remove_file(&draft);
+    }
     written.with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Creates a temporary file beside `path`, which is to be renamed to `path`.
-pub fn draft_beside(path: &Path) -> io::Result<tempfile::NamedTempFile> {
-    let folder = path.file_name().and(path.parent()).ok_or(io::ErrorKind::IsADirectory)?;
-    tempfile::Builder::new().suffix(".part").make_in(folder, |path| fs::File::create_new(path))
+/// Creates a file with a unique name beside `path`, which is to be renamed to `path`.
+pub fn draft_beside(path: &Path) -> io::Result<(PathBuf, fs::File)> {
+    const TRIES: u32 = 100;
+    let name = path.file_name().ok_or(io::ErrorKind::IsADirectory)?;
+    let mut at = 0;
+    loop {
+        let mut draft = OsString::from(".");
+        draft.push(name);
+        draft.push(format!(".{}-{at}.part", std::process::id()));
+        let draft = path.with_file_name(draft);
+        match fs::File::create_new(&draft) {
+            Ok(file) => return Ok((draft, file)),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists && at < TRIES => at += 1,
+            Err(error) => return Err(error),
+        }
+    }
 }

@@ -42,12 +42,12 @@ pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> R
         Err(_) if !path.is_symlink() => path.to_path_buf(),
         _ => return fill(fs::File::create(path).map_err(cannot)?),
     };
-    let (file, draft) = results::draft_beside(&path).map_err(cannot)?.into_parts();
-    fill(file)?;
-    if let Ok(old) = fs::metadata(&path) {
-        fs::set_permissions(&draft, old.permissions()).map_err(cannot)?;
+    let (draft, file) = results::draft_beside(&path).map_err(cannot)?;
+    let written = fill(file).and_then(|()| replace(&draft, &path).map_err(cannot));
+    if written.is_err() {
+        let _ = fs::remove_file(&draft);
     }
-    draft.persist(&path).map_err(|error| cannot(error.error))
+    written
 }
 
 /// Fails if the folder of a file is missing, so that no long work is lost.
@@ -61,6 +61,14 @@ pub fn expect_folder(path: &Path) -> Result<()> {
 pub fn create_folder(path: &Path) -> Result<()> {
     fs::create_dir_all(path)
         .map_err(|error| file_error(error, format!("cannot create {}", path.display())))
+}
+
+/// Moves a draft to its final path, with the permissions of the file that it replaces.
+fn replace(draft: &Path, path: &Path) -> io::Result<()> {
+    if let Ok(old) = fs::metadata(path) {
+        fs::set_permissions(draft, old.permissions())?;
+    }
+    fs::rename(draft, path)
 }
 
 /// Checks whether two paths lead to the same file.

@@ -189,8 +189,6 @@ const BUGS: &[(&str, u64)] = &[
     ("no-dedup", 50),
     ("last-one-standing", 200),
     ("zombie-offsets", 1_000),
-];
-const RARE_BUGS: &[(&str, u64)] = &[
     ("forget-vote", 3_000),
     ("commit-prior-term", 3_000),
     ("old-promise", 3_000),
@@ -202,8 +200,7 @@ const RARE_BUGS: &[(&str, u64)] = &[
 #[test]
 #[ignore = "takes minutes: run it with --ignored, as .ci/run does"]
 fn each_bug_is_found() {
-    let rare = if nightly() || std::env::var_os("CI").is_some() { RARE_BUGS } else { &[] };
-    for (bug, within) in BUGS.iter().chain(rare) {
+    for (bug, within) in BUGS {
         let entry = bugs::ALL.iter().find(|it| it.name == *bug).unwrap();
         let workload = entry.run_args.iter().skip_while(|need| **need != "--workload").nth(1);
         let tally = hunt_in(entry.target, &[bug], *within, |options| {
