@@ -165,12 +165,6 @@ impl Evidence {
     }
 }
 
-impl From<Map<String, Json>> for Evidence {
-    fn from(more: Map<String, Json>) -> Evidence {
-        Evidence { more, ..Evidence::default() }
-    }
-}
-
 impl From<&OpView<'_>> for Operation {
     fn from(op: &OpView<'_>) -> Operation {
         Operation {

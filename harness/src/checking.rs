@@ -111,7 +111,7 @@ pub fn check(history: &History, request: &Request) -> Verdict {
     if verdict.valid == Valid::False {
         verdict.notes.extend(history.note_on_ties());
     }
-    let mut reads = history.ops().filter(|op| op.verb() == "read" || may_read(op)).peekable();
+    let mut reads = history.ops().filter(|op| op.verb() == "read" || has_reads(op)).peekable();
     let is_blind = reads.peek().is_some() && reads.all(|op| op.outcome != EventType::Ok);
     if verdict.valid == Valid::True && is_blind {
         verdict.notes.push("none of the reads succeeded".to_owned());
@@ -326,6 +326,7 @@ fn missing_evidence(history: &History) -> Option<&'static str> {
         let has_asked = history.ops().any(asks) && having(EventType::Info).next().is_some();
         return (has_asked || history.names().contains("txn")).then_some(NO_SUCCESS);
     }
+    let may_read = |op: &OpView<'_>| doubts::lacks_steps(*op) || has_reads(op);
     let mut readers = having(EventType::Ok).filter(may_read).peekable();
     let lacks_results =
         readers.peek().is_some() && readers.all(|op| op.output() == Some(&Value::Null));
@@ -335,11 +336,11 @@ fn missing_evidence(history: &History) -> Option<&'static str> {
     (lacks_results || having(EventType::Ok).all(is_empty)).then_some(NO_RESULTS)
 }
 
-/// Checks whether an operation is a transaction that reads, or whose steps are unknown.
-fn may_read(op: &OpView<'_>) -> bool {
-    let is_read = |step: &Value| matches!(step.as_list(), Some([f, ..]) if matches!(f.as_str(), Some("r" | "rp")));
-    doubts::lacks_steps(*op)
-        || transactions::request(op).as_list().unwrap_or_default().iter().any(is_read)
+/// Checks whether an operation is a transaction that reads.
+fn has_reads(op: &OpView<'_>) -> bool {
+    let steps = transactions::request(op).as_list().unwrap_or_default().iter();
+    let mut names = steps.filter_map(|step| step.as_list()?.first()?.as_str());
+    names.any(|name| matches!(name, "r" | "rp" | "read"))
 }
 
 /// Checks whether an operation only prepares others. Clients of logs may do that without a server.

@@ -94,7 +94,7 @@ pub struct Operation {
     pub invocation: Invocation,
     /// The form of an API, for built-in clients.
     pub request: Request,
-    /// Whether the client replaces its processes first. See [`World::has_stale_clients`].
+    /// Whether the client replaces its connections first. See [`World::has_stale_clients`].
     pub renews: bool,
 }
 

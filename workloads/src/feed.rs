@@ -71,8 +71,8 @@ impl Workload for Feed {
         let newest = seen.chain(missing.values().flatten().copied()).max().unwrap_or(0);
         let view = |node: &NodeId| await_view(*node, newest);
         let read = |node: &NodeId| {
-            let task = ReadAll { node: *node, after: 0, until: 0, missing: missing.clone() };
-            Box::new(task) as Box<dyn Task>
+            let (node, missing) = (*node, missing.clone());
+            Box::new(ReadAll { node, after: 0, until: 0, missing, seeker: None }) as Box<dyn Task>
         };
         // A read from the beginning cannot stand in for a reader that is stuck at its position.
         let resume = |&node: &NodeId| {
@@ -83,8 +83,8 @@ impl Workload for Feed {
             let last = polls.filter(|it| readers.insert(it.process())).take(READERS);
             let positions: BTreeSet<i64> = last.filter_map(|it| it.value().as_int()).collect();
             positions.into_iter().filter(|after| (1..newest).contains(after)).map(move |after| {
-                let task = ReadAll { node, after, until: newest, missing: BTreeMap::new() };
-                Box::new(task) as Box<dyn Task>
+                let (until, missing) = (newest, BTreeMap::new());
+                Box::new(ReadAll { node, after, until, missing, seeker: None }) as Box<dyn Task>
             })
         };
         let reads = self.nodes.iter().map(read).chain(self.nodes.iter().flat_map(resume));
@@ -272,6 +272,9 @@ struct ReadAll {
     until: i64,
     /// The acknowledged events that it has not seen, with their positions if these are known.
     missing: BTreeMap<i64, Option<i64>>,
+    /// The client that got an empty poll, and how many in a row. It tries again, because a consumer
+    /// that prefetches has nothing just after a seek.
+    seeker: Option<(Process, u32)>,
 }
 
 impl Task for ReadAll {
@@ -279,7 +282,12 @@ impl Task for ReadAll {
         Invocation::new("poll").key(FEED).value(self.after).at(self.node)
     }
 
+    fn client(&self) -> Option<Process> {
+        self.seeker.map(|(client, _)| client)
+    }
+
     fn update(&mut self, event: &Event) -> Progress {
+        let empty = self.seeker.take().map(|(_, empty)| empty);
         if event.kind != EventType::Ok {
             return Progress::Failed;
         }
@@ -291,9 +299,11 @@ impl Task for ReadAll {
         // An event whose position was passed will not come any more.
         let may_come = |position: &Option<i64>| position.is_none_or(|it| it > self.after);
         if self.after > before {
+            self.seeker = empty.map(|_| (event.process, 0));
             Progress::New
         } else if self.after < self.until || self.missing.values().any(may_come) {
-            Progress::Same
+            self.seeker = Some((event.process, empty.unwrap_or(0) + 1)).filter(|it| it.1 < 3);
+            if self.seeker.is_some() { Progress::Partial } else { Progress::Same }
         } else {
             Progress::Complete
         }

@@ -90,10 +90,10 @@ fn by_intervals(
 ) -> Option<KeyReport> {
     let part = repeats::unique_part(container);
     let unique = part.as_ref().unwrap_or(container);
-    let (found, is_example) = by_lifetimes(unique, order, &context.meter)?;
+    let (found, needs_takes) = by_lifetimes(unique, order, &context.meter)?;
     if let Err(why) = found {
         let mut anomaly = explain::explain(context, unique, kind, &why);
-        if is_example {
+        if needs_takes {
             let text = "No order fits, whichever items the takes of unknown outcome removed. With \
                         one choice of these items: ";
             anomaly.explanation.insert_str(0, text);
@@ -109,15 +109,15 @@ fn by_intervals(
     }
     // The intervals lack the other deadlines, but a violation without them is also one with them.
     let is_bounded = |call: &ContainerCall| {
-        (part.is_some() || call.action == Action::TakeUnknown)
+        (part.is_some() || needs_takes && call.action == Action::TakeUnknown)
             && context.deadline(call.op as usize).is_some()
     };
     let fits = || part.is_none() || repeats::fit(context, container, order);
     (!container.calls.iter().any(is_bounded) && fits()).then(|| decided(Algorithm::Intervals, None))
 }
 
-/// Decides by the intervals of the items, if that is possible. Also returns whether a contradiction
-/// is only an example, which depends on the items that unknown takes took.
+/// Decides by the intervals of the items, if that is possible. Also returns whether the result
+/// depends on the items that unknown takes took. A contradiction is then only an example.
 fn by_lifetimes(
     container: &ContainerCalls<'_>,
     kind: ModelKind,
@@ -137,9 +137,8 @@ fn by_lifetimes(
         order(container, lifetimes).or_else(|| lifetimes::false_empty(container, lifetimes))
     };
     let mut fault = decide(&lifetimes);
-    if fault.is_some()
-        && let Some(first) = lifetimes.unknown.first().copied()
-    {
+    let first = lifetimes.unknown.first().copied().filter(|_| fault.is_some());
+    if let Some(first) = first {
         let untaken = lifetimes.all.clone();
         deadlines::assign(container, kind, &mut lifetimes);
         // The first contradiction may be one that these takes explain, so it is not reported.
@@ -161,7 +160,7 @@ fn by_lifetimes(
     let found = fault.map_or(Ok(()), Err);
     // Whether a stack had an item on top when somebody peeked at it, only the search decides.
     let is_open = kind == ModelKind::Stack && !lifetimes.peeks.is_empty() && found.is_ok();
-    (!is_open).then_some((found, !lifetimes.unknown.is_empty()))
+    (!is_open).then_some((found, first.is_some()))
 }
 
 /// The maximum number of calls that are examined to find the items that unknown takes took.

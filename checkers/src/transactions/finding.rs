@@ -30,7 +30,7 @@ impl Finding {
     pub(super) fn evidence(&self) -> Evidence {
         let [key, value] = ["key", "value"].map(|name| self.evidence.get(name).cloned());
         let subject = key.map(|key| (key, value.unwrap_or_default()));
-        Evidence { subject, ..self.evidence.clone().into() }
+        Evidence { subject, more: self.evidence.clone(), ..Evidence::default() }
     }
 }
 

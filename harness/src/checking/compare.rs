@@ -57,12 +57,6 @@ struct TableCell {
     why: Option<String>,
 }
 
-impl From<&str> for TableCell {
-    fn from(text: &str) -> TableCell {
-        TableCell { text: text.to_owned(), valid: None, why: None }
-    }
-}
-
 impl Comparison {
     /// Combines columns. Numbers distinguish columns of the same name.
     pub fn of(mut columns: Vec<Column>) -> Comparison {
@@ -79,8 +73,9 @@ impl Comparison {
 
     /// Returns the rows of the table: the models, the strongest of them, and the figures.
     fn table(&self) -> Vec<TableRow> {
+        let plain = |text: &str| TableCell { text: text.to_owned(), valid: None, why: None };
         let row = |name, about, cell: &dyn Fn(&Column) -> Option<TableCell>| {
-            let cells = self.columns.iter().map(|column| cell(column).unwrap_or("·".into()));
+            let cells = self.columns.iter().map(|column| cell(column).unwrap_or(plain("·")));
             TableRow { name, about, cells: cells.collect() }
         };
         let models = self.rows.iter().map(|model| {
@@ -93,7 +88,7 @@ impl Comparison {
         let mut rows: Vec<TableRow> = models.collect();
         let has_models = !rows.is_empty();
         let mut add = |name, about, text: &dyn Fn(&Column) -> Option<String>| {
-            let cell = |text: String| if text.is_empty() { "none" } else { &text }.into();
+            let cell = |text: String| plain(if text.is_empty() { "none" } else { &text });
             rows.push(row(name, about, &|column| text(column).map(cell)));
         };
         if has_models {

@@ -88,7 +88,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
 /// Names a kind of operation that often failed in the load, and never succeeded there.
 fn never_succeeded(history: &History) -> Option<&'static str> {
     let end = final_phase::begin(history).map(|event| event.index);
-    let is_empty = |it: &Value| it.is_null() || it.is_empty_collection() || *it == 0.into();
+    let is_empty = |it: &Value| it.is_null() || *it == 0.into();
     let finds_nothing =
         |op: &OpView<'_>| found(op).iter().map(|it| is_empty(it.1)).min() == Some(true);
     // Without changes, there is nothing to read.
@@ -162,70 +162,75 @@ fn stuck_locks(history: &History) -> Option<String> {
 /// Returns what is wrong if all reads found the same, or only the changes of their own client,
 /// although many of them ran beside many changes.
 pub(super) fn invisible_changes(history: &History) -> Option<String> {
-    let end = faults_end(history);
-    let (mut first, mut reads, mut changes) = (None, 0, 0);
-    // The only client that has written a key, or a value to a key; `None` if several have.
-    let mut writers = BTreeMap::new();
-    let (mut sees_own, mut shared_reads) = (false, 0);
-    for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
-        let client = Some(op.invoke.process());
-        changes += usize::from(op.outcome == EventType::Ok && is_change(&op));
-        for (key, value) in found(&op) {
-            let value = if value.is_empty_collection() { &Value::Null } else { value };
-            let is_own = |item| writers.get(&(key, Some(item))) == Some(&client);
-            if !value.is_null() && value.items_or_self().iter().all(is_own) {
-                sees_own = true;
-            } else if *first.get_or_insert(value) != value {
-                return None;
-            }
-            let counts = op.invoke.time().0 < end;
-            let is_shared = writers.get(&(key, None)).is_some_and(|it| *it != client);
-            reads += usize::from(counts);
-            shared_reads += usize::from(counts && is_shared);
-        }
-        for entry in written(&op).flat_map(|(key, value)| [(key, None), (key, Some(value))]) {
-            writers.entry(entry).or_insert(client).take_if(|it| Some(*it) != client);
+    let read = same_result(history).or_else(|| only_own_changes(history))?;
+    history
+        .ops()
+        .filter(|op| op.outcome == EventType::Ok && is_change(op))
+        .nth(SUCCESSES_MIN - 1)?;
+    Some(format!(
+        "no change became visible to other operations: all read {read}. Check that the client \
+         commits, and that it reads from where it writes"
+    ))
+}
+
+/// Describes the result of all reads, if there are many and they found the same.
+fn same_result(history: &History) -> Option<String> {
+    let (end, mut first, mut reads) = (faults_end(history), None, 0);
+    for op in history.ops() {
+        for (_, value) in found(&op) {
+            (*first.get_or_insert(value) == value).then_some(())?;
+            reads += usize::from(op.invoke.time().0 < end);
         }
     }
-    let reads = if sees_own { shared_reads } else { reads };
-    let value = first.filter(|it| !it.is_null()).map_or("nothing".to_owned(), Value::to_string);
-    let own = if sees_own { " or the changes of their own client" } else { "" };
-    (reads >= SUCCESSES_MIN && changes >= SUCCESSES_MIN).then(|| {
-        format!(
-            "no change became visible to other operations: all read {value}{own}. Check that the \
-             client commits, and that it reads from where it writes"
-        )
-    })
+    let value = first.filter(|_| reads >= SUCCESSES_MIN)?;
+    Some(if value.is_null() { "nothing".to_owned() } else { value.to_string() })
+}
+
+/// Describes the reads if results changed only after their own client had changed the key,
+/// although many followed a change by another client.
+fn only_own_changes(history: &History) -> Option<String> {
+    let (end, mut first, mut misses) = (faults_end(history), None, 0);
+    // For each key the number of changes. For each client and key its last result and that number
+    // then, or `None` if it has changed the key since.
+    let (mut changes, mut known) = (BTreeMap::new(), BTreeMap::new());
+    for op in history.ops().filter(|op| op.outcome == EventType::Ok) {
+        let client = op.invoke.process();
+        for (key, value) in found(&op) {
+            let count = changes.get(&key).copied().unwrap_or(0);
+            let last = known.insert((client, key), Some((value, count)));
+            let last = last.unwrap_or_else(|| Some((*first.get_or_insert(value), 0)));
+            let Some((expected, before)) = last else { continue };
+            (expected == value).then_some(())?;
+            misses += usize::from(before < count && op.invoke.time().0 < end);
+        }
+        let steps = op.input().items_or_self().iter().filter_map(Value::as_list);
+        let written = steps.filter(|it| it.first().and_then(Value::as_str) != Some("r"));
+        let keys = written.map(|step| step.get(1)).chain([op.key(), None]);
+        for key in keys.filter(|_| is_change(&op)) {
+            *changes.entry(key).or_insert(0) += 1;
+            known.insert((client, key), None);
+        }
+    }
+    (misses >= SUCCESSES_MIN).then(|| "only the changes of their own client".to_owned())
 }
 
 fn is_change(op: &OpView<'_>) -> bool {
     kinds::is_change(op.f(), op.input())
 }
 
-/// A key, and a value that was read from it or written to it.
-type Access<'a> = (Option<&'a Value>, &'a Value);
-
-/// Returns the key and the value of a step of a transaction, if it has one of these names.
-fn access<'a>(step: &'a Value, names: [&str; 2]) -> Option<Access<'a>> {
-    let [f, key, value] = step.as_list()? else { return None };
-    names.contains(&f.as_str()?).then_some((Some(key), value))
-}
-
-/// Returns what an operation read before it changed anything.
-fn found<'a>(op: &OpView<'a>) -> Vec<Access<'a>> {
+/// Returns the keys and values that an operation read before it changed anything. A read without
+/// a key depends on all keys. An empty collection counts as `null`.
+fn found<'a>(op: &OpView<'a>) -> Vec<(Option<&'a Value>, &'a Value)> {
+    let plain = |value: &'a Value| if value.is_empty_collection() { &Value::Null } else { value };
     if op.input().is_null() {
-        return Vec::from_iter(op.output().map(|value| (op.key(), value)));
+        return Vec::from_iter(op.output().map(|value| (op.key(), plain(value))));
     }
-    let steps = op.output().and_then(Value::as_list).unwrap_or_default();
-    steps.iter().map_while(|step| access(step, ["r", "rp"])).collect()
-}
-
-/// Returns what an operation writes or appends.
-fn written<'a>(op: &OpView<'a>) -> impl Iterator<Item = Access<'a>> {
-    let (key, items) = (op.key(), op.input().items_or_self());
-    let single = items.last().filter(|_| key.is_some() && is_change(op));
-    let steps = items.iter().filter_map(|step| access(step, ["w", "append"]));
-    steps.chain(single.map(|value| (key, value)))
+    let read = |step: &'a Value| match step.as_list() {
+        Some([f, key, value]) if f.as_str() == Some("r") => Some((Some(key), plain(value))),
+        Some([f, _, rows]) if f.as_str() == Some("rp") => Some((None, plain(rows))),
+        _ => None,
+    };
+    op.output().and_then(Value::as_list).unwrap_or_default().iter().map_while(read).collect()
 }
 
 #[cfg(test)]
@@ -266,16 +271,19 @@ mod tests {
 
     #[test]
     fn a_change_must_become_visible_to_another_client() {
-        // Two clients take turns. Each reads the value that was written `age` turns before.
-        for (age, keys, is_visible) in [(1, 1, true), (2, 1, false), (2, 2, true)] {
-            let turn = |at: i64| {
-                let (key, seen) = (at % keys, Some(at - age).filter(|it| *it >= 0));
-                let steps = serde_json::json!([["r", key, seen], ["w", key, at]]).to_string();
-                let own = |line: &String| format!("{}{}", at % 2, &line[1..]);
-                op("txn", &steps, Some("ok")).iter().map(own).collect()
+        // Each round has a transfer, and then a read of the same client and of another one.
+        for (reader, is_shared, is_visible) in [(1, true, true), (1, false, false), (0, true, true)]
+        {
+            let read = |client: i64, balance: i64| {
+                let line = |rest: &str| format!(r#"{client},"f":"read",{rest}"#);
+                vec![line(r#""type":"invoke""#), line(&format!(r#""type":"ok","value":{balance}"#))]
             };
-            let history = history(&(0..30).map(turn).collect::<Vec<_>>());
-            assert_eq!(invisible_changes(&history).is_none(), is_visible, "{age} {keys}");
+            let round = |at: i64| {
+                let transfer = op("transfer", r#"{"amount":1}"#, Some("ok"));
+                [transfer, read(0, at), read(reader, if is_shared { at } else { 0 })].concat()
+            };
+            let history = history(&(1..30).map(round).collect::<Vec<_>>());
+            assert_eq!(invisible_changes(&history).is_none(), is_visible, "{reader} {is_shared}");
         }
     }
 

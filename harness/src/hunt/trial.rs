@@ -170,7 +170,9 @@ fn windows(history: &History, snapshots: &[(Nanos, String)]) -> Vec<u64> {
         while let Some(event) = events.next_if(|event| event.time() <= *time) {
             if event.process() == Process::Nemesis {
                 match windows::fault_event(event.f()) {
-                    FaultEvent::Begins(kind) => active.extend(kind.parse::<FaultKind>().ok()),
+                    FaultEvent::Begins(kind) => {
+                        active.extend(FaultKind::ALL.iter().filter(|fault| fault.name() == kind));
+                    }
                     FaultEvent::Ends(kind) => active.retain(|fault| fault.name() != kind),
                     FaultEvent::Other => {}
                 }

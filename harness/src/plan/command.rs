@@ -1,6 +1,6 @@
 //! Converts a plan back to the command line that makes it.
 
-use super::{External, Plan, SubjectKind, defaults};
+use super::{External, Limits, Plan, SubjectKind, defaults};
 use crate::plan::duration;
 use crate::plan::nemesis;
 use crate::plan::remote::{Description, Remote};
@@ -27,34 +27,34 @@ impl Plan {
         if self.workload != default_workload {
             flag("--workload", self.workload.clone());
         }
-        let nodes = info.map_or(0, |info| info.nodes);
+        let Plan { nodes, concurrency, rate, time_limit, nemesis_min, .. } = *self;
         if let Some(remote) = external.and_then(|it| it.remote.as_ref()) {
             remote.add_flags(&mut flag);
-        } else if self.nodes != nodes {
-            flag("--nodes", self.nodes.to_string());
+        } else if nodes != info.map_or(0, |info| info.nodes) {
+            flag("--nodes", nodes.to_string());
         }
-        if self.concurrency != defaults::clients(self.nodes) {
-            flag("--concurrency", self.concurrency.to_string());
-        }
-        if (self.rate - defaults::RATE).abs() > f64::EPSILON {
-            flag("--rate", self.rate.to_string());
-        }
-        if self.time_limit != defaults::TIME_LIMIT + self.nemesis_min {
-            flag("--time-limit", duration::format(self.time_limit));
-        }
-        let are_default =
-            self.nemesis == defaults::faults(external.is_none()) && !file_sets(external, "nemesis");
-        if self.nemesis.is_empty() && self.has_nodes() {
-            flag("--nemesis", "none".into());
-        } else if !are_default && !self.nemesis.is_empty() {
-            flag("--nemesis", self.nemesis.join(","));
-        }
-        if self.nemesis_interval != defaults::INTERVAL {
-            flag("--nemesis-interval", duration::format(self.nemesis_interval));
-        }
-        self.add_time_flags(external, &mut flag);
-        if nemesis::is_aimed_at_leaders(&self.schedule) && !self.is_leaderless() {
-            flag("--nemesis-aim", "leader".into());
+        let Limits { operation, recovery, .. } = self.limits;
+        let interval = self.nemesis_interval;
+        let (time, sets) = (duration::format, |key: &str| file_sets(external, key));
+        let (faults, are_other) = match &self.nemesis[..] {
+            [] => ("none".to_owned(), self.has_nodes()),
+            own => (own.join(","), own != defaults::faults(external.is_none()) || sets("nemesis")),
+        };
+        let is_aimed = nemesis::is_aimed_at_leaders(&self.schedule) && !self.is_leaderless();
+        for (name, value, is_needed) in [
+            ("--concurrency", concurrency.to_string(), concurrency != defaults::clients(nodes)),
+            ("--rate", rate.to_string(), (rate - defaults::RATE).abs() > f64::EPSILON),
+            ("--time-limit", time(time_limit), time_limit != defaults::TIME_LIMIT + nemesis_min),
+            ("--nemesis", faults, are_other),
+            ("--nemesis-interval", time(interval), interval != defaults::INTERVAL),
+            ("--nemesis-min", time(nemesis_min), !nemesis_min.is_zero() || sets("min")),
+            ("--timeout", time(operation), !operation.is_zero()),
+            ("--recovery", time(recovery), recovery != RECOVERY || sets("recovery")),
+            ("--nemesis-aim", "leader".to_owned(), is_aimed),
+        ] {
+            if is_needed {
+                flag(name, value);
+            }
         }
         flag("--seed", self.seed.0.to_string());
         for bug in &self.bugs {
@@ -71,19 +71,6 @@ impl Plan {
         words.extend(is_random.then(|| "--conditions random".to_owned()));
         words.extend(self.clients_only.then(|| "--clients-only".to_owned()));
         words.join(" ")
-    }
-
-    /// Passes the flags for the times that a target file can set to `flag`.
-    fn add_time_flags(&self, external: Option<&External>, mut flag: impl FnMut(&str, String)) {
-        if !self.nemesis_min.is_zero() || file_sets(external, "min") {
-            flag("--nemesis-min", duration::format(self.nemesis_min));
-        }
-        if !self.limits.operation.is_zero() {
-            flag("--timeout", duration::format(self.limits.operation));
-        }
-        if self.limits.recovery != RECOVERY || file_sets(external, "recovery") {
-            flag("--recovery", duration::format(self.limits.recovery));
-        }
     }
 }
 

@@ -10,7 +10,6 @@ use quorate_checkers::verdict::{Valid, Verdict};
 use quorate_targets::seed::Seed;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs;
 use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -349,20 +348,10 @@ pub fn replace(
     written.with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Creates a file with a unique name beside `path`, which is to be renamed to `path`.
+/// Creates a file with a unique name beside `path`, which is to be renamed to `path`. `tempfile`
+/// would make the path absolute, which fails below a folder that the user may not enter.
 pub fn draft_beside(path: &Path) -> io::Result<(PathBuf, fs::File)> {
-    const TRIES: u32 = 100;
-    let name = path.file_name().ok_or(io::ErrorKind::IsADirectory)?;
-    let mut at = 0;
-    loop {
-        let mut draft = OsString::from(".");
-        draft.push(name);
-        draft.push(format!(".{}-{at}.part", std::process::id()));
-        let draft = path.with_file_name(draft);
-        match fs::File::create_new(&draft) {
-            Ok(file) => return Ok((draft, file)),
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists && at < TRIES => at += 1,
-            Err(error) => return Err(error),
-        }
-    }
+    path.file_name().ok_or(io::ErrorKind::IsADirectory)?;
+    let draft = path.with_file_name(format!(".{:016x}.part", rand::random::<u64>()));
+    fs::File::create_new(&draft).map(|file| (draft, file))
 }

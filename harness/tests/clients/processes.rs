@@ -182,6 +182,23 @@ fn old_processes_do_not_use_up_the_recovery_time() {
     assert!(history.contains(r#""f":"run-ended","value":null"#), "{history}");
 }
 
+/// The first process that gets a `put` refuses all of them.
+#[test]
+fn a_process_that_refuses_puts_is_replaced() {
+    let client = r#"while read -r next; do
+        value=${next##*:}; value=${value%?}
+        case $next in *'[["'*) [ "$type" ] || { mkdir results/stale && type=fail || type=ok; };; esac
+        case $next in *'"put"'*) value="[1,$value]";; *) value=[];; esac
+        echo '{"type":"'${type:-ok}'","value":'$value'}'; done"#;
+    let lines = "promises = { watch = 'reliable-watch' }\nstart = 'sleep 1000'\nready = 'true'";
+    let options = "-t 2s -n 1 -c 2 --nemesis none --recovery 2s";
+    let (folder, _, stderr) = run_with(client, lines, options);
+    let history = fs::read_to_string(folder.path().join("results/latest/history.jsonl")).unwrap();
+    // On a busy machine, too few may fail for the load to continue.
+    let recovers = history.contains(r#""type":"ok","f":"put""#);
+    assert_eq!(recovers, history.contains("load-continued"), "{stderr}");
+}
+
 /// Each process sees only its own writes. One final read fails, so all of them are replaced.
 #[test]
 fn a_new_process_is_a_new_session() {

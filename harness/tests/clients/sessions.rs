@@ -6,34 +6,66 @@ use quorate::world::external::sql;
 use reqwest::Url;
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::process::Command;
 use std::sync::mpsc;
 use std::time::Duration;
 
-/// The server answers like an empty etcd, and reports the connection of each read.
-#[test]
-fn the_final_phase_uses_new_connections() {
+/// Starts an HTTP server that keeps its connections. `answer` returns the body for the number of a
+/// connection and a request.
+fn serve(answer: impl Fn(usize, &str) -> &'static str + Clone + Send + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("etcd://{}", listener.local_addr().unwrap());
-    let (reads, connections) = mpsc::channel();
+    let address = listener.local_addr().unwrap();
     std::thread::spawn(move || {
         for (number, mut stream) in listener.incoming().flatten().enumerate() {
-            let (reads, mut request, mut part) = (reads.clone(), String::new(), [0; 999]);
+            let (answer, mut request, mut part) = (answer.clone(), String::new(), [0; 999]);
             std::thread::spawn(move || {
                 while let Ok(length @ 1..) = stream.read(&mut part) {
                     request.push_str(str::from_utf8(&part[..length]).unwrap());
                     if request.ends_with('}') {
-                        if std::mem::take(&mut request).contains("kv/range") {
-                            reads.send(number).unwrap();
-                        }
-                        let answer = "HTTP/1.1 200 OK\r\ncontent-length: 13\r\n\r\n{\"header\":{}}";
-                        let _ = stream.write_all(answer.as_bytes());
+                        let body = answer(number, &std::mem::take(&mut request));
+                        let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}", body.len());
+                        let _ = stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes());
                     }
                 }
             });
         }
     });
+    address
+}
+
+/// The connection of the first write leads to a node that no longer accepts any.
+#[test]
+fn a_connection_that_refuses_changes_is_replaced() {
+    let stale = std::sync::Arc::new(std::sync::OnceLock::new());
+    let address = serve(move |number, request| match request.contains(r#""write""#) {
+        false => r#"{"result":"value","value":null}"#,
+        true if *stale.get_or_init(|| number) != number => r#"{"result":"done"}"#,
+        true => r#"{"result":"error","definite":true,"reason":"read-only"}"#,
+    });
+    let folder = tempfile::tempdir().unwrap();
+    let mut run = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    run.args(["run", &format!("http://{address}"), "-c", "1", "-t", "4s", "-r", "200"]);
+    run.args(["--workload-opt", "cas=0", "--workload-opt", "read=0"]);
+    let ran = run.current_dir(&folder).output().unwrap();
+    let path = folder.path().join("results/latest/history.jsonl");
+    let history = std::fs::read_to_string(path).unwrap();
+    // On a busy machine, too few writes may fail for the load to continue.
+    let recovers = history.contains(r#""type":"ok","f":"write""#);
+    assert_eq!(recovers, history.contains("load-continued"), "{ran:?}");
+}
+
+/// The server answers like an empty etcd, and reports the connection of each read.
+#[test]
+fn the_final_phase_uses_new_connections() {
+    let (reads, connections) = mpsc::channel();
+    let address = serve(move |number, request| {
+        if request.contains("kv/range") {
+            reads.send(number).unwrap();
+        }
+        r#"{"header":{}}"#
+    });
+    let url = format!("etcd://{address}");
     let folder = tempfile::tempdir().unwrap();
     let mut run = Command::new(env!("CARGO_BIN_EXE_quorate"));
     run.args(["run", &url, "-c", "1", "-t", "300ms", "-r", "100"]).current_dir(&folder);

@@ -600,7 +600,7 @@ fn the_solution_of_the_exercise_store_is_valid() {
     run("3", &[&solution[..2], &slower].concat()).expect(0);
 }
 
-/// Each client sees only its own writes, so a new one finds nothing.
+/// Each client sees only its own writes, so a new one finds nothing. That is no violation.
 #[test]
 fn final_reads_continue_a_session_only_at_its_node() {
     let Some(bench) = bench_with(&["jq"]) else { return };
@@ -612,7 +612,10 @@ fn final_reads_continue_a_session_only_at_its_node() {
             if $op.f == "write" then .[$op.key] = $op.value else . end;
             { "type": "ok", "value": .[$op.key] })' '''"#;
     std::fs::write(bench.folder.path().join("s.toml"), target).unwrap();
-    bench.quorate(&["run", "s.toml", "-t", "1s", "-r", "200"]).expect(0);
+    let ran = bench.quorate(&["run", "s.toml", "-t", "1s", "-r", "200"]);
+    // With enough operations, the run is unknown for that reason.
+    assert!(ran.code == Some(0) || ran.stdout.contains("their own client"), "{}", ran.stdout);
+    assert_ne!(ran.code, Some(1), "{}", ran.stdout);
     let history = bench.history();
     let mut finals = history.iter().skip_while(|event| event["f"] != "final-phase");
     assert!(finals.any(|event| event["process"] == 0 && event["node"] == "n1"));

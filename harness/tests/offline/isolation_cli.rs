@@ -931,7 +931,7 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
         ("-q", 2, "--initial", "write 1 1; read nil [7,1]; write 2 2; read nil [7,1,2]"),
         ("-q", 1, "invalid", "add 5 1; add 5 0; add 6 1; read nil [5,6]; read nil [5]"),
         ("--initial [7]", 0, "valid", "read nil [7]; write 1 1; read nil [7,1]"),
-        ("-q", 1, "The violation that remains (initial values", "append 1 1; read nil [1,2]"),
+        ("-q", 1, "2, which was never appended", "append 1 1; read nil [1,2]"),
         ("-q", 1, "INVALID", "add 5 1; add 6 1; add 6 0; add 5 1"),
         ("-w g-counter", 2, "--initial", "read nil 7; add 1 1; ping nil nil"),
         ("-m causal", 2, "returned a list", "append 1 [1]; append 2 [2]"),

@@ -17,11 +17,12 @@ use crate::node::NodeId;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt, stream};
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -84,7 +85,7 @@ pub(super) async fn send_to(peer: NodeId, addr: SocketAddr, outbox: Arc<Outbox>)
             Ok(Ok(stream)) => {
                 tracing::debug!("{peer}: connected to {addr}");
                 outbox.set_connected(true);
-                let error = serve_outbox(stream, &outbox).await;
+                let Err(error) = serve_outbox(stream, &outbox).await;
                 outbox.set_connected(false);
                 error
             }
@@ -102,40 +103,26 @@ pub(super) async fn send_to(peer: NodeId, addr: SocketAddr, outbox: Arc<Outbox>)
 
 /// Writes the messages in the outbox until the connection breaks. The peer never writes, so the end
 /// of the other direction means that it is gone; a write would detect that only one message later.
-async fn serve_outbox(stream: TcpStream, outbox: &Outbox) -> io::Error {
+async fn serve_outbox(stream: TcpStream, outbox: &Outbox) -> io::Result<Infallible> {
     // Connecting to an unused local port may, by chance, connect a socket to itself.
-    let itself = stream.local_addr().and_then(|own| Ok(own == stream.peer_addr()?));
-    match itself.and_then(|itself| stream.set_nodelay(true).map(|()| itself)) {
-        Ok(false) => {}
-        Ok(true) => return io::ErrorKind::ConnectionRefused.into(),
-        Err(error) => return error,
+    if stream.local_addr()? == stream.peer_addr()? {
+        return Err(io::ErrorKind::ConnectionRefused.into());
     }
+    stream.set_nodelay(true)?;
     let (mut reader, writer) = stream.into_split();
+    let (mut frames, mut byte) = (FramedWrite::new(writer, codec()), [0_u8; 1]);
+    let write = async {
+        loop {
+            let mut batch = stream::iter(outbox.take().await).map(Ok);
+            frames.send_all(&mut batch).await?;
+        }
+    };
     tokio::select! {
-        error = write(FramedWrite::new(writer, codec()), outbox) => error,
-        error = closed(&mut reader) => error,
-    }
-}
-
-async fn write(
-    mut frames: FramedWrite<impl AsyncWrite + Unpin, LengthDelimitedCodec>,
-    outbox: &Outbox,
-) -> io::Error {
-    loop {
-        let mut batch = stream::iter(outbox.take().await).map(Ok);
-        if let Err(error) = frames.send_all(&mut batch).await {
-            return error;
-        }
-    }
-}
-
-async fn closed(reader: &mut (impl AsyncRead + Unpin)) -> io::Error {
-    match reader.read(&mut [0; 1]).await {
-        Ok(0) => io::Error::new(io::ErrorKind::ConnectionReset, "closed by the peer"),
-        Ok(_) => {
-            io::Error::new(io::ErrorKind::InvalidData, "the peer must not write to this connection")
-        }
-        Err(error) => error,
+        failed = write => failed,
+        read = reader.read(&mut byte) => Err(io::Error::other(match read? {
+            0 => "closed by the peer",
+            _ => "the peer must not write to this connection",
+        })),
     }
 }
 

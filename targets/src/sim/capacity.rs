@@ -42,11 +42,3 @@ pub(super) struct Server {
     pub(super) waiting: VecDeque<(Nanos, Event)>,
     pub(super) current: Option<Event>,
 }
-
-impl Server {
-    /// Discards all inputs, because the node has died.
-    pub(super) fn clear(&mut self) {
-        self.waiting.clear();
-        self.current = None;
-    }
-}

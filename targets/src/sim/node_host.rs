@@ -139,7 +139,10 @@ impl NodeHost {
         self.timers.clear();
         self.waiting.clear();
         self.backlog.clear();
-        self.server.iter_mut().for_each(Server::clear);
+        if let Some(server) = &mut self.server {
+            server.waiting.clear();
+            server.current = None;
+        }
         std::mem::take(&mut self.open)
     }
 }

@@ -307,6 +307,38 @@ fn the_readers_of_a_feed_go_on_from_their_positions() {
     assert_eq!(events[events.len() - 2].value, 1.into());
 }
 
+/// A feed of one event. Each consumer has nothing at first when it is asked for another position.
+struct Seeks(std::collections::BTreeMap<Process, Value>);
+
+impl System for Seeks {
+    fn latency(&mut self, _: Process, _: &Invocation) -> u64 {
+        1_000_000
+    }
+
+    fn complete(&mut self, client: Process, sent: &Invocation) -> Completion {
+        let value = if sent.f.as_str() == "append" {
+            Value::object([("event", Value::Int(7)), ("position", Value::Int(2))])
+        } else {
+            let is_ready = self.0.insert(client, sent.value.clone()) == Some(sent.value.clone());
+            let is_before = sent.value.as_int() < Some(2);
+            Value::list(Vec::from_iter((is_ready && is_before).then(|| Value::from([2, 7]))))
+        };
+        Completion { kind: EventType::Ok, value, error: None }
+    }
+}
+
+#[test]
+fn a_consumer_of_a_feed_is_asked_again_after_a_seek() {
+    let mut load = [Invocation::new("append"), Invocation::new("poll").value(1)].into_iter();
+    let (mut feed, setup) = (Seeks([].into()), Setup::clients(1));
+    let mut load = from_fn(move |_, _| load.next().map(|it| it.at(NodeId(1))));
+    let main = simulate(&mut load, &setup, &mut feed);
+    let mut finale = construct("feed", &[], &[NodeId(1)]).finale(recorded(&main).events());
+    let events = simulate(&mut finale, &setup, &mut Seeks([].into()));
+    let found = events.iter().filter(|it| it.value.as_list().is_some_and(|it| !it.is_empty()));
+    assert_eq!(found.count(), 2, "from the beginning, and from the position of the reader");
+}
+
 /// A log of three messages. A poll returns at most one, and the next four are empty.
 struct SlowLog {
     next: std::collections::BTreeMap<Process, i64>,

@@ -4,7 +4,7 @@
 //! so in its first event.
 
 use super::{Draft, NO_TIME, Notes, detach_unfinished};
-use crate::final_phase::FINAL_PHASE;
+use crate::final_phase::{FINAL_PHASE, key_text};
 use crate::format::{ParseResult, syntax};
 use crate::history::EventType::Invoke;
 use crate::history::{
@@ -126,8 +126,10 @@ pub(super) fn merge_marks(drafts: &mut [Draft]) -> Option<(Name, Value)> {
     let counts: Vec<i64> = drafts.iter().filter_map(mark).collect();
     let (sum, all) = (counts.iter().copied().reduce(i64::saturating_add)?, drafts.len() as i64);
     let mut lines: BTreeMap<_, i64> = BTreeMap::new();
-    drafts.iter().for_each(|it| *lines.entry(&it.key).or_default() += 1);
-    let is_complete = drafts.iter().all(|it| mark(it) <= Some(lines[&it.key]));
+    let key = |it: &Draft| it.key.as_ref().map(key_text);
+    drafts.iter().for_each(|it| *lines.entry(key(it)).or_default() += 1);
+    let is_complete = drafts.iter().all(|it| mark(it).is_none_or(|count| count <= lines[&key(it)]))
+        || drafts.iter().filter_map(|it| it.index).zip(0..).all(|(index, at)| index == at);
     for draft in &mut *drafts {
         set_field(&mut draft.extra, FROM_START, None);
     }

@@ -209,7 +209,7 @@ impl<'a> Collection<'a> {
         let mut old: Vec<&Value> = first.copied().take_while(is_old).collect();
         let mut seen: BTreeSet<&Value> = old.iter().copied().collect();
         // In a list, an item behind a new one cannot be old.
-        let may_be_old = |item: &&Value| !is_list || is_excerpt || is_old(item);
+        let may_be_old = |item: &&Value| !is_list || is_old(item);
         let items = self.reads.iter().flat_map(|it| it.1.iter().copied().take_while(may_be_old));
         old.extend(items.filter(|item| began_filled && is_old(item) && seen.insert(*item)));
         // A copy after a new message is not old, unless a send from before an excerpt made it.

@@ -14,14 +14,43 @@ use std::collections::BTreeSet;
 pub(super) fn among_repeats(table: &Table, key: KeyId, accesses: &[Access], lists: &mut Lists) {
     let appended = |it: &Access| if let Action::Append(id) = it.action { Some(id) } else { None };
     let appended: BTreeSet<_> = accesses.iter().filter_map(appended).collect();
-    for access in accesses.iter().filter(|it| lists.committed.contains(it.txn)) {
-        let elements = table.list_read(access.action).unwrap_or_default().iter().copied();
-        let mut new = elements.skip(table.initial_list().len());
-        if let Some(value) = new.find(|it| !appended.contains(it)) {
+    for access in accesses {
+        let read = table.list_read(access.action).filter(|_| lists.committed.contains(access.txn));
+        let Some(elements) = read else { continue };
+        let mut new = elements.iter().copied().skip(table.initial_list().len());
+        if check_beginning(table, key, access.txn, elements, lists)
+            && let Some(value) = new.find(|it| !appended.contains(it))
+        {
             let shown = WrongRead { table, key, value, reader: access.txn };
             lists.findings.add_read(AnomalyKind::GarbageRead, shown, None, APPEND);
         }
     }
+}
+
+/// Returns whether a read begins with the initial elements, and reports it otherwise.
+fn check_beginning(
+    table: &Table,
+    key: KeyId,
+    reader: u32,
+    elements: &[ValueId],
+    lists: &mut Lists,
+) -> bool {
+    let initial = table.initial_list();
+    if elements.iter().take(initial.len()).map(|id| table.value(*id)).eq(initial) {
+        return true;
+    }
+    lists.findings.add(AnomalyKind::GarbageRead, || Finding {
+        text: format!(
+            "{} read {} from {}, which does not begin with the initial elements {}.",
+            table.describe(reader),
+            table.elements_text(elements),
+            table.key_text(key),
+            table.value_text(ValueId::NIL),
+        ),
+        txns: vec![reader],
+        evidence: evidence(table, key, &[("expected", ValueId::NIL)]),
+    });
+    false
 }
 
 impl Key<'_> {
@@ -181,9 +210,9 @@ impl Key<'_> {
         } else {
             (initial.len()..elements.len()).find(|at| scratch.entry(elements[*at]).writer == NONE)
         };
-        if !whole.iter().take(initial.len()).map(|id| self.table.value(*id)).eq(initial) {
-            self.report_beginning(access.txn, whole, lists);
-        } else if let Some(garbage) = garbage {
+        if check_beginning(self.table, self.id, access.txn, whole, lists)
+            && let Some(garbage) = garbage
+        {
             let garbage = shown(elements[garbage]);
             lists.findings.add_read(AnomalyKind::GarbageRead, garbage, None, APPEND);
         }
@@ -192,22 +221,6 @@ impl Key<'_> {
         if let Some(writer) = other(write).filter(|_| self.intermediate[write as usize]) {
             lists.findings.add_read(AnomalyKind::G1b, shown(*last), Some(writer), APPEND);
         }
-    }
-
-    /// Reports a read that does not begin with the initial elements. The list never had that value.
-    fn report_beginning(&self, reader: u32, elements: &[ValueId], lists: &mut Lists) {
-        let table = self.table;
-        lists.findings.add(AnomalyKind::GarbageRead, || Finding {
-            text: format!(
-                "{} read {} from {}, which does not begin with the initial elements {}.",
-                table.describe(reader),
-                table.elements_text(elements),
-                table.key_text(self.id),
-                table.value_text(ValueId::NIL),
-            ),
-            txns: vec![reader],
-            evidence: self.evidence(&[("expected", ValueId::NIL)]),
-        });
     }
 
     /// Reports the elements that a read returned twice, each only once for all reads.

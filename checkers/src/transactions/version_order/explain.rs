@@ -45,7 +45,7 @@ pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Ano
     let (kind, ops) = (classify(&kinds).name(), table.events(txns.iter().copied()));
     let explanation = format!("Let {}. {text}", transactions.join("; "));
     let cases = Map::from_iter([("cases".into(), json!(cycles))]);
-    let evidence = Evidence { proof: Some(text), ..cases.into() };
+    let evidence = Evidence { proof: Some(text), more: cases, ..Evidence::default() };
     Anomaly { evidence, ..Anomaly::of(CHECKER, kind, explanation, ops) }
 }
 

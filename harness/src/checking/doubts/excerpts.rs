@@ -50,7 +50,11 @@ pub(in crate::checking) fn of_excerpt(
     let needs_write = found.iter().any(|kind| is_garbage(kind)) && certain.iter().all(is_same);
     // A delete leaves no value that would show it.
     let has_rows = LazyCell::new(|| Workload::guess(history) == Ok(Workload::ClosedPredicate));
-    let may_explain = |op: OpView<'_>| needs_write || op.outcome != EventType::Fail && *has_rows;
+    // The transaction may also have written a value again, as a retry does.
+    let is_repeat = |kind: &String| is_same(kind) || matches!(kind.as_str(), "G1a" | "no-order");
+    let may_repeat = found.iter().any(is_repeat) && certain.iter().all(is_repeat);
+    let may_explain =
+        |op: OpView<'_>| needs_write || op.outcome != EventType::Fail && (may_repeat || *has_rows);
     if let Some(op) = history.ops().find(|op| lacks_steps(*op) && may_explain(*op)) {
         return Some(if op.f().as_str() == "init" { ROWS } else { STEPS }.to_owned());
     }

@@ -9,7 +9,6 @@ use quorate_targets::node::NodeId;
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 use std::fmt;
-use std::str::FromStr;
 
 /// Generates `FaultKind` and `Fault` from the list of kinds.
 macro_rules! faults {
@@ -153,8 +152,11 @@ impl FaultKind {
             return Err("`none` cannot be combined with faults".into());
         }
         let mut kinds = Vec::new();
-        for name in names {
-            let kind: FaultKind = name.as_ref().parse().map_err(|e: UnknownName| e.to_string())?;
+        for name in names.iter().map(|name| name.as_ref().trim()) {
+            let Some(&kind) = FaultKind::ALL.iter().find(|kind| kind.name() == name) else {
+                let known = FaultKind::ALL.iter().copied().map(FaultKind::name).chain(["none"]);
+                return Err(UnknownName::new("fault", name, known).to_string());
+            };
             if !kinds.contains(&kind) {
                 kinds.push(kind);
             }
@@ -169,18 +171,6 @@ impl fmt::Display for FaultKind {
     }
 }
 
-impl FromStr for FaultKind {
-    type Err = UnknownName;
-
-    fn from_str(text: &str) -> Result<FaultKind, UnknownName> {
-        let name = text.trim();
-        FaultKind::ALL.iter().copied().find(|kind| kind.name() == name).ok_or_else(|| {
-            let known = FaultKind::ALL.iter().copied().map(FaultKind::name).chain(["none"]);
-            UnknownName::new("fault", name, known)
-        })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -191,7 +181,7 @@ mod tests {
         assert_eq!(FaultKind::of_names(&["kill", " partition", "kill"]), Ok(vec![Kill, Partition]));
         assert_eq!(FaultKind::of_names(&["none"]), Ok(vec![]));
         for kind in FaultKind::ALL.iter().copied() {
-            assert_eq!(kind.name().parse(), Ok(kind));
+            assert_eq!(FaultKind::of_names(&[kind.name()]), Ok(vec![kind]));
         }
     }
 

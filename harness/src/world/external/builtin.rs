@@ -219,6 +219,9 @@ impl Client {
 
 impl Caller for Client {
     async fn call(&mut self, operation: Operation) -> Answer {
+        if operation.renews {
+            locked(&self.idle).clear();
+        }
         let outcome = self.ask(operation.node, operation.request).await;
         outcome.map_or_else(Answer::ClientBug, Answer::Outcome)
     }

@@ -327,8 +327,7 @@ impl CommandClient {
 impl Caller for CommandClient {
     async fn call(&mut self, job: Operation) -> Answer {
         let node = job.node;
-        // A new process could not continue a watch.
-        if job.renews && !matches!(job.request, Request::Watch(_)) {
+        if job.renews {
             self.running.clear();
         }
         // A failure during the faults does not show whether the node has recovered since.
@@ -406,8 +405,8 @@ fn completion(
 ) -> Result<Completion, String> {
     let error = reply.fields.remove("error").map(Value::from).filter(|error| !error.is_null());
     // The receipt of a request is the only result that may be any text.
-    let is_receipt = |value: &&mut serde_json::Value| workload == "once" && value.is_string();
-    reply.fields.get_mut("value").into_iter().filter(is_receipt).for_each(secret::mask_error);
+    let receipt = reply.fields.get_mut("value").filter(|_| sent.f.as_str() == "request");
+    receipt.into_iter().filter(|it| !it.is_number()).for_each(secret::mask_error);
     let result = reply.fields.remove("value").map(Value::from);
     let (kind, value) = match reply.kind {
         Kind::Fail => (EventType::Fail, invocation.value.clone()),
@@ -463,10 +462,14 @@ mod tests {
     }
 
     #[test]
-    fn passwords_are_masked_in_all_parts_of_an_error() {
+    fn passwords_are_masked_in_all_parts_of_an_error_or_a_receipt() {
         secret::hide("password=7391551");
         let reply = parse(r#"{"type":"fail","error":{"7391551":["7391551",7391551]}}"#).unwrap();
         assert!(!reply.fields["error"].to_string().contains("7391551"));
+        let reply = parse(r#"{"type":"ok","value":{"url":"/?token=7391551"}}"#).unwrap();
+        let request = Invocation::new("request");
+        let receipt = completion("once", &request, &request, reply).unwrap().value;
+        assert!(!receipt.to_string().contains("7391551"));
     }
 
     #[test]

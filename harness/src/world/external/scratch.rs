@@ -13,7 +13,6 @@ use crate::world::cluster::logs;
 use anyhow::{Context, Result};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
-use rand::RngExt;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::fs::symlink;
 use std::os::unix::process::CommandExt;
@@ -39,7 +38,7 @@ pub struct Args {
 pub fn main(args: &Args) -> Result<ExitCode> {
     // Signals for everything that belongs to the run must not prevent the cleanup.
     SigSet::all().thread_block()?;
-    let folder = create()?;
+    let folder = tempfile::Builder::new().prefix("q").rand_bytes(5).tempdir_in("/tmp")?.keep();
     crate::outln!("{}", folder.display());
     // This returns when the harness closes the pipe or ends.
     let mut script = String::new();
@@ -47,16 +46,6 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let cleaned = if script.is_empty() { Ok(ExitCode::SUCCESS) } else { clean_up(args, &script) };
     remove(&folder)?;
     Ok(cleaned?)
-}
-
-/// Creates a folder with a random name.
-fn create() -> io::Result<PathBuf> {
-    const TRIES: u32 = 100;
-    let attempt = || {
-        let path = PathBuf::from(format!("/tmp/q{:05x}", rand::rng().random_range(0..1 << 20)));
-        std::fs::create_dir(&path).map(|()| path)
-    };
-    (1..TRIES).find_map(|_| attempt().ok()).map_or_else(attempt, Ok)
 }
 
 /// Removes a folder in which processes may still create files until they are killed.

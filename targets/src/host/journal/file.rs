@@ -51,13 +51,6 @@ impl JournalFile {
     const NAME: &str = "journal";
     const NEW: &str = "journal.new";
     const SYNC_MARKER: &str = "synced";
-
-    fn write_new(&self, records: &[u8]) -> io::Result<File> {
-        let mut file = File::create(self.dir.join(Self::NEW))?;
-        file.write_all(&self.header)?;
-        file.write_all(records)?;
-        Ok(file)
-    }
 }
 
 impl Storage for JournalFile {
@@ -74,7 +67,10 @@ impl Storage for JournalFile {
     }
 
     fn replace(&mut self, records: &[u8], disk: Disk) -> io::Result<Barrier> {
-        let file = Arc::new(self.write_new(records)?);
+        let mut file = File::create(self.dir.join(Self::NEW))?;
+        file.write_all(&self.header)?;
+        file.write_all(records)?;
+        let file = Arc::new(file);
         self.file = Arc::clone(&file);
         let (dir, sync_marker) = (self.dir.clone(), Arc::clone(&self.sync_marker));
         let lock = Arc::clone(&self.lock);
@@ -129,7 +125,12 @@ pub(crate) fn open<R>(
 ) -> Result<(Journal<JournalFile>, Vec<R>), JournalError> {
     let unusable = |source| JournalError::Dir { dir: dir.to_owned(), source };
     fs::create_dir_all(dir).map_err(unusable)?;
-    let lock = Arc::new(lock(dir)?);
+    let lock = create(dir.join("lock")).map_err(unusable)?;
+    lock.try_lock().map_err(|error| match error {
+        TryLockError::WouldBlock => JournalError::Locked { dir: dir.to_owned() },
+        TryLockError::Error(source) => unusable(source),
+    })?;
+    let lock = Arc::new(Lock(lock));
     let path = dir.join(JournalFile::NAME);
     let io_error = |source| JournalError::Io { file: path.clone(), source };
     let bytes = match fs::read(&path) {
@@ -185,14 +186,4 @@ fn damaged(path: &Path, damage: format::Damage) -> JournalError {
 /// Opens a file for writing; creates it if necessary.
 fn create(path: PathBuf) -> io::Result<File> {
     OpenOptions::new().create(true).truncate(false).write(true).open(path)
-}
-
-fn lock(dir: &Path) -> Result<Lock, JournalError> {
-    let unusable = |source| JournalError::Dir { dir: dir.to_owned(), source };
-    let file = create(dir.join("lock")).map_err(unusable)?;
-    match file.try_lock() {
-        Ok(()) => Ok(Lock(file)),
-        Err(TryLockError::WouldBlock) => Err(JournalError::Locked { dir: dir.to_owned() }),
-        Err(TryLockError::Error(source)) => Err(unusable(source)),
-    }
 }

@@ -159,31 +159,6 @@ impl Invariants {
             ("external consistency", detail)
         })
     }
-
-    fn check(
-        &mut self,
-        id: NodeId,
-        node: &Spanner,
-        effects: &[Effect<Spanner>],
-        now: Timestamp,
-    ) -> Checked {
-        self.check_clock(id, node, now)?;
-        let mut late = self.check_groups(id, node, now)?;
-        for effect in effects {
-            late = late.or(self.check_reply(id, effect, now));
-        }
-        let is_checked = self.faulty.is_empty() || node.rules.is_strict == Some(true);
-        match (late.filter(|_| is_checked), self.outside) {
-            (None, _) => Ok(()),
-            (_, Some(_)) if node.rules.is_strict == Some(false) => Ok(()),
-            (Some(broken), None) => Err(broken),
-            (Some((property, detail)), Some((wrong, error))) => {
-                let (error, bound) = (millis(error), millis(node.rules.uncertainty));
-                let cause = format!("the clock of {wrong} was off by {error}, more than {bound}");
-                Err((property, format!("{detail}; {cause}")))
-            }
-        }
-    }
 }
 
 fn micros(nanos: u64) -> Timestamp {
@@ -212,7 +187,23 @@ impl Observer<Spanner> for Invariants {
         let (Some(node), NodeEvent::Stepped(effects)) = (view.node(id), event) else {
             return Ok(());
         };
-        self.check(id, node, effects, micros(EPOCH.0 + view.now().0))
+        let now = micros(EPOCH.0 + view.now().0);
+        self.check_clock(id, node, now)?;
+        let mut late = self.check_groups(id, node, now)?;
+        for effect in *effects {
+            late = late.or(self.check_reply(id, effect, now));
+        }
+        let is_checked = self.faulty.is_empty() || node.rules.is_strict == Some(true);
+        match (late.filter(|_| is_checked), self.outside) {
+            (None, _) => Ok(()),
+            (_, Some(_)) if node.rules.is_strict == Some(false) => Ok(()),
+            (Some(broken), None) => Err(broken),
+            (Some((property, detail)), Some((wrong, error))) => {
+                let (error, bound) = (millis(error), millis(node.rules.uncertainty));
+                let cause = format!("the clock of {wrong} was off by {error}, more than {bound}");
+                Err((property, format!("{detail}; {cause}")))
+            }
+        }
     }
 
     fn coverage(&self) -> CoverageCounters {
