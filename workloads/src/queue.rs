@@ -45,6 +45,9 @@ pub const OPTIONS: &[OptionSpec] = &[QUEUES, DEAD_LETTERS, ENQUEUE, DEQUEUE];
 /// The minimum number of clients that empty a queue in the final phase.
 const CLIENTS_MIN: usize = 4;
 
+/// Up to this many deliveries of a message to one task of the final phase count as progress.
+const DELIVERIES_MAX: usize = 5;
+
 /// The queue workload.
 #[derive(Debug)]
 struct Queue {
@@ -101,6 +104,7 @@ impl Workload for Queue {
                 missing: Arc::clone(&missing),
                 redrive: self.dead_letters,
                 is_stalled: false,
+                deliveries: BTreeMap::new(),
             };
             nodes.map(|node| Box::new(drain(node)) as Box<dyn Task>).collect::<Vec<_>>()
         };
@@ -148,6 +152,8 @@ struct Drain {
     redrive: bool,
     /// Whether the last operation was a dequeue that did not fail, but brought no message.
     is_stalled: bool,
+    /// How often it got each message. One that keeps returning must not prolong the wait forever.
+    deliveries: BTreeMap<Value, usize>,
 }
 
 impl Task for Drain {
@@ -167,7 +173,9 @@ impl Task for Drain {
             // An `info` with a message: it is not known whether the queue will deliver it again.
             (EventType::Ok | EventType::Info, message) if !message.is_null() => {
                 missing.remove(message);
-                Progress::New
+                let count = self.deliveries.entry(message.clone()).or_default();
+                *count += 1;
+                if *count <= DELIVERIES_MAX { Progress::New } else { Progress::Same }
             }
             _ => Progress::Failed,
         }

@@ -47,15 +47,10 @@ pub(super) fn unique(
     let has_deadlines = context.deadlines.is_some();
     let register = if has_deadlines { &deadlines::settle(context, register)? } else { register };
     let explainer = Explainer { context, register };
-    // Prefer a stale read, because it is the easiest violation to understand. But if a chain is out
-    // of order, a value that seems stale may derive from the later write.
-    let anomaly = by_zones(register)?.err().map(|conflict| {
-        let is_reordered = matches!(conflict, Conflict::Inside { before, .. }
-            if versions::installs(register.calls[before as usize].action).is_some());
-        match stale::first(register).filter(|_| !is_reordered) {
-            Some((read, write)) => explainer.stale_read(read, write),
-            None => explainer.explain(&conflict),
-        }
+    // Prefer a stale read, because it is the easiest violation to understand.
+    let anomaly = by_zones(register)?.err().map(|conflict| match stale::first(register) {
+        Some((read, write)) => explainer.stale_read(read, write),
+        None => explainer.explain(&conflict),
     });
     Some(decided(Algorithm::Zones, anomaly))
 }

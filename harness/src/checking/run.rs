@@ -200,7 +200,8 @@ fn only_own_changes(history: &History) -> Option<String> {
             let last = known.insert((client, key), Some((value, count)));
             let last = last.unwrap_or_else(|| Some((*first.get_or_insert(value), 0)));
             let Some((expected, before)) = last else { continue };
-            (expected == value).then_some(())?;
+            // A rollback takes a client back to the first value.
+            (expected == value || first == Some(value)).then_some(())?;
             misses += usize::from(before < count && op.invoke.time().0 < end);
         }
         let steps = op.input().items_or_self().iter().filter_map(Value::as_list);
@@ -285,6 +286,15 @@ mod tests {
             let history = history(&(1..30).map(round).collect::<Vec<_>>());
             assert_eq!(invisible_changes(&history).is_none(), is_visible, "{reader} {is_shared}");
         }
+    }
+
+    #[test]
+    fn a_rollback_shows_no_change_of_another_client() {
+        let (read, change) = (|seen| op("read", seen, Some("ok")), op("transfer", "1", Some("ok")));
+        let read = |seen| vec![read("null").remove(0), read(seen).remove(1)];
+        let other = change.iter().map(|line| format!("1{}", &line[1..])).collect();
+        let round = [read("9"), change, read("8"), other, read("9")].concat();
+        assert!(invisible_changes(&history(&vec![round; 20])).is_some());
     }
 
     #[test]

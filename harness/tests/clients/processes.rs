@@ -182,6 +182,23 @@ fn old_processes_do_not_use_up_the_recovery_time() {
     assert!(history.contains(r#""f":"run-ended","value":null"#), "{history}");
 }
 
+/// The same for a watch that begins. Old processes are those that were started before the first.
+#[test]
+fn old_processes_do_not_get_the_final_watches() {
+    let client = r#"[ -e results/moved ] && type=ok || type=fail
+        while read -r next; do value=${next##*:}; case $next in
+            *'"put"'*) echo '{"type":"ok","value":[1,'${value%?}']}';;
+            *) grep -q final-phase results/latest/history.jsonl && : > results/moved
+                echo '{"type":"'$type'","value":[]}';;
+        esac; done"#;
+    let lines = "promises = { watch = 'reliable-watch' }\nstart = 'sleep 1000'\nready = 'true'
+        workload_options = { watchers = 1 }";
+    let (folder, _, stderr) =
+        run_with(client, lines, "-t 100ms -n 1 -c 30 --nemesis none --recovery 2s");
+    let history = fs::read_to_string(folder.path().join("results/latest/history.jsonl")).unwrap();
+    assert!(history.contains(r#""type":"ok","f":"watch""#), "{stderr}");
+}
+
 /// The first process that gets a `put` refuses all of them.
 #[test]
 fn a_process_that_refuses_puts_is_replaced() {

@@ -145,6 +145,13 @@ fn a_failed_dequeue_prolongs_the_wait_at_all_nodes() {
 }
 
 #[test]
+fn a_message_that_keeps_returning_does_not_prolong_the_drain() {
+    let sent = [Invocation::new("enqueue").key("q0").value(7)].into_iter();
+    let events = finale_after("queue", sent, |_| Some(8.into()));
+    assert!((30..35).contains(&(events.last().unwrap().time.0 / 1_000_000_000)));
+}
+
+#[test]
 fn a_short_drain_still_returns_the_dead_letters() {
     let options = ["queues=1".to_owned(), "dead-letters=1".to_owned()];
     let (mut workload, setup) = (construct("queue", &options, &[NodeId(1)]), Setup::clients(1));

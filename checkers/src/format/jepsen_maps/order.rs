@@ -297,10 +297,12 @@ fn skips_indices(drafts: &[Draft]) -> bool {
 
 /// Returns whether the file has no times, and its indices begin again with other processes.
 fn has_unordered_parts(drafts: &[Draft]) -> bool {
-    // The first part may be a single operation, whose two events share an index.
-    let is_short = matches!(drafts, [a, b, c, .., z] if a.index == b.index && b.index == c.index
-        && a.process == b.process && c.index < z.index);
-    let begins = is_short.then_some(2).into_iter().chain(seams(drafts).map(|(_, at)| at));
+    // If the first part has only one index, the next begins with the same.
+    let second = drafts.iter().position(|it| it.process != drafts[0].process).filter(|at| {
+        let is_same = drafts[..=*at].iter().all(|it| it.index == drafts[0].index);
+        is_same && drafts[0].index.is_some() && drafts[0].index < drafts[drafts.len() - 1].index
+    });
+    let begins = second.into_iter().chain(seams(drafts).map(|(_, at)| at));
     let bounds: Vec<_> = [0].into_iter().chain(begins).chain([drafts.len()]).collect();
     let clients = |part: &[usize]| -> BTreeSet<_> {
         // The next part begins before its seam if it omits the index 0.

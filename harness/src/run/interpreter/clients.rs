@@ -14,7 +14,7 @@ use quorate_checkers::history::{Event, EventType, Process};
 use quorate_checkers::transactions::timestamps;
 use quorate_checkers::value::{Name, Value};
 use quorate_targets::api::kv::Session;
-use quorate_targets::api::{Outcome, Request, Response, txn, watch};
+use quorate_targets::api::{Outcome, Response, txn};
 use quorate_targets::node::NodeId;
 use quorate_workloads::generator::Invocation;
 use quorate_workloads::kinds::is_change;
@@ -96,12 +96,16 @@ impl Clients {
         are_stale: bool,
     ) -> (Event, Operation) {
         self.set_free(thread, false);
-        let renews = are_stale && !mem::replace(&mut self.slots[thread].is_renewed, true);
+        // A new connection could not continue a watch.
+        let continues = invocation.f.as_str() == "watch" && invocation.value.is_null();
+        let renews =
+            are_stale && !continues && !mem::replace(&mut self.slots[thread].is_renewed, true);
         if renews && is_read(&invocation) {
             self.slots[thread].others.clear();
             self.renumber(thread);
         }
         let slot = &mut self.slots[thread];
+        let renews = renews || slot.is_refused && !continues;
         slot.seq += 1;
         slot.open = Some(invocation.clone());
         let node = invocation.node.unwrap_or(slot.node);
@@ -112,9 +116,6 @@ impl Clients {
         }
         let process = slot.process_at(node);
         let request = workload.encode(&invocation, Session { client: process + 1, seq: slot.seq });
-        // A new connection could not continue a watch.
-        let is_watch = matches!(request, Request::Watch(watch::Request::Watch { .. }));
-        let renews = (renews || slot.is_refused) && !is_watch;
         (slot.event(invocation.clone()), Operation { node, process, invocation, request, renews })
     }
 

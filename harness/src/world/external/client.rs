@@ -404,7 +404,7 @@ fn completion(
     mut reply: Reply,
 ) -> Result<Completion, String> {
     let error = reply.fields.remove("error").map(Value::from).filter(|error| !error.is_null());
-    // The receipt of a request is the only result that may be any text.
+    // A receipt may be any text. Masks in other results could change the verdict.
     let receipt = reply.fields.get_mut("value").filter(|_| sent.f.as_str() == "request");
     receipt.into_iter().filter(|it| !it.is_number()).for_each(secret::mask_error);
     let result = reply.fields.remove("value").map(Value::from);
