@@ -112,8 +112,8 @@ pub fn check(history: &History, request: &Request) -> Verdict {
         verdict.notes.extend(history.note_on_ties());
     }
     let mut reads = history.ops().filter(|op| op.verb() == "read" || has_reads(op)).peekable();
-    let is_blind = reads.peek().is_some() && reads.all(|op| op.outcome != EventType::Ok);
-    if verdict.valid == Valid::True && is_blind {
+    let mut is_blind = || reads.peek().is_some() && reads.all(|op| op.outcome != EventType::Ok);
+    if verdict.valid == Valid::True && is_blind() {
         verdict.notes.push("none of the reads succeeded".to_owned());
     }
     // The search for a longest prefix knows no deadlines.

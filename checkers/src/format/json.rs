@@ -42,7 +42,7 @@ pub(crate) enum Problem {
 }
 
 /// A position in a text that advances.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Scanner<'a> {
     text: &'a str,
     at: usize,
@@ -64,6 +64,12 @@ impl Value {
 impl<'a> Scanner<'a> {
     pub(crate) fn new(text: &'a str) -> Scanner<'a> {
         Scanner { text, at: 0, open: Vec::new() }
+    }
+
+    /// Starts over with another text.
+    pub(crate) fn start(&mut self, text: &'a str) {
+        self.open.clear();
+        (self.text, self.at) = (text, 0);
     }
 
     /// Returns the offset of the next byte.
@@ -105,6 +111,20 @@ impl<'a> Scanner<'a> {
         let over = self.at >= self.text.len();
         let problem = if over { Problem::End } else { Problem::Expected(what) };
         JsonError { at: self.at, problem }
+    }
+
+    /// Consumes a string without escapes if one comes next, and nothing otherwise.
+    pub(crate) fn plain_string(&mut self) -> Option<&'a str> {
+        if self.peek() != Some(b'"') {
+            return None;
+        }
+        let begin = self.at + 1;
+        let rest = &self.text.as_bytes()[begin..];
+        let length = rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20))?;
+        (rest[length] == b'"').then(|| {
+            self.at = begin + length + 1;
+            &self.text[begin..begin + length]
+        })
     }
 
     /// Parses a key of an object, including its colon.

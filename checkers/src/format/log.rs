@@ -120,7 +120,7 @@ fn is_misspelled(line: &str, open: &Open) -> bool {
     let is_keyword = line.split_whitespace().nth(1).is_some_and(|it| it.starts_with(':'));
     let is_whole = words.len() > 3 && (is_keyword || !line.starts_with([' ', '\t']));
     is_whole && open.get(&client).is_some_and(|it| it.0.eq_ignore_ascii_case(&name))
-        || is_known && (kind.starts_with("invo") || fields::kind_of(&kind.to_lowercase()).is_some())
+        || is_known && (kind.starts_with("invo") || fields::kind_of(&kind.to_lowercase()).is_ok())
 }
 
 const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];
@@ -135,7 +135,7 @@ fn event_begin(line: &str) -> Option<usize> {
     let is_process = is_keyword(first) || first == ":nemesis" || first.parse::<u64>().is_ok();
     // A line of a message may begin with a number, too.
     let is_whole = line.starts_with(first) || rest.split_whitespace().nth(2).is_some();
-    let is_name = |word: &str| fields::kind_of(word.trim_start_matches(':')).is_some();
+    let is_name = |word: &str| fields::kind_of(word.trim_start_matches(':')).is_ok();
     let is_type =
         |word: &str| is_keyword(word) || is_name(word) && (is_whole || word.starts_with(':'));
     let second = rest.split_whitespace().next();

@@ -34,11 +34,12 @@ pub(crate) fn process(value: &Value) -> Result<Process, ReadErrorKind> {
 }
 
 pub(crate) fn kind(value: &Value) -> Result<EventType, ReadErrorKind> {
-    value.as_str().and_then(kind_of).ok_or_else(|| wrong("type", TYPE, value))
+    kind_of(value.as_str().unwrap_or_default()).map_err(|_| wrong("type", TYPE, value))
 }
 
-pub(crate) fn kind_of(text: &str) -> Option<EventType> {
-    EventType::ALL.into_iter().find(|kind| kind.name() == text)
+pub(crate) fn kind_of(text: &str) -> Result<EventType, ReadErrorKind> {
+    let kind = EventType::ALL.into_iter().find(|kind| kind.name() == text);
+    kind.ok_or_else(|| wrong("type", TYPE, &Value::str(text)))
 }
 
 pub(crate) fn node(value: &Value, names: &mut Names) -> Result<Option<Name>, ReadErrorKind> {

@@ -17,6 +17,7 @@ pub use write::{write, write_event};
 
 use super::tables::{Entry, Tables};
 use super::{Builder, Event, History, ReadError, ReadErrorKind};
+use crate::format::json::Scanner;
 use crate::in_order;
 use crate::value::Packer;
 use line::ABSENT;
@@ -42,7 +43,7 @@ pub struct ParsedHistory {
 /// blank, cut off or invalid, and does not check whether events fit together. If the line has no
 /// index, the event gets the index `u32::MAX`.
 pub fn event(line: &str) -> Option<Event> {
-    line::parse(line, &mut Names::default()).ok().flatten()
+    line::parse(line, &mut Scanner::default(), &mut Names::default()).ok().flatten()
 }
 
 /// Reads a whole history; `origin` is the file name in errors. An empty input is an empty
@@ -154,7 +155,7 @@ fn parse_piece(bytes: &[u8], sizes: &Sizes) -> ParsedPiece {
 /// of longer ones only if those are packed first.
 fn parse_lines(text: &str, sizes: &Sizes) -> ParsedPiece {
     let room = sizes.each_ref().map(|size| size.load(Relaxed));
-    let mut names = Names::default();
+    let (mut names, mut scanner) = (Names::default(), Scanner::default());
     let (mut tables, mut packer) = (Tables::default(), Packer::with_room(room));
     let (mut entries, mut length, mut fault) = (Vec::with_capacity(text.len() / 80), 0, None);
     let (mut rest, mut memo) = (text, fast::Memo::new());
@@ -167,7 +168,7 @@ fn parse_lines(text: &str, sizes: &Sizes) -> ParsedPiece {
             entries.push((entry, length));
             continue;
         }
-        match line::parse(line, &mut names) {
+        match line::parse(line, &mut scanner, &mut names) {
             Ok(event) => entries.extend(event.map(|event| (tables.add(event), length))),
             Err(error) => {
                 entries.clear();

@@ -10,15 +10,19 @@ use crate::value::{Name, Value};
 pub(super) const ABSENT: OpIndex = OpIndex(u32::MAX);
 
 /// Parses a line with or without its newline. Returns `None` if it is blank.
-pub(super) fn parse(line: &str, names: &mut Names) -> Result<Option<Event>, ReadErrorKind> {
+pub(super) fn parse<'a>(
+    line: &'a str,
+    scanner: &mut Scanner<'a>,
+    names: &mut Names,
+) -> Result<Option<Event>, ReadErrorKind> {
     let line = line.trim_start_matches('\u{feff}');
     let whole = line.strip_suffix('\n');
-    let mut scanner = Scanner::new(whole.unwrap_or(line));
+    scanner.start(whole.unwrap_or(line));
     if scanner.peek().is_none() {
         return Ok(None);
     }
     let mut fields = Fields { torn_ends: whole.is_none(), ..Fields::default() };
-    fields.object(&mut scanner, names)?;
+    fields.object(scanner, names)?;
     let missing = |field, expected| ReadErrorKind::Missing { field, expected };
     Ok(Some(Event {
         index: fields.index.map_or(ABSENT, OpIndex),
@@ -66,10 +70,7 @@ impl Fields {
         if !scanner.eat(b'}') {
             loop {
                 let field = scanner.key().map_err(plain)?;
-                let in_field = |error| json_fault(error, Some(&*field), torn_ends);
-                if !self.put(&field, scanner.value(1).map_err(in_field)?, names)? {
-                    return Err(ReadErrorKind::Duplicate { field: field.to_string() });
-                }
+                self.field(&field, scanner, names)?;
                 if scanner.eat(b'}') {
                     break;
                 }
@@ -77,6 +78,31 @@ impl Fields {
             }
         }
         scanner.end().map_err(plain)
+    }
+
+    fn field(
+        &mut self,
+        field: &str,
+        scanner: &mut Scanner<'_>,
+        names: &mut Names,
+    ) -> Result<(), ReadErrorKind> {
+        // Most names are strings without escapes, which need no `Value`.
+        let word = match field {
+            "type" | "f" | "node" => scanner.plain_string(),
+            _ => None,
+        };
+        let fresh = match (field, word) {
+            ("type", Some(word)) => put(&mut self.kind, fields::kind_of(word)?),
+            ("f", Some(word)) => put(&mut self.f, names.get(word)),
+            ("node", Some(word)) => self.put_node(Some(names.get(word))),
+            _ => {
+                let value = scanner.value(1);
+                let value =
+                    value.map_err(|error| json_fault(error, Some(field), self.torn_ends))?;
+                self.put(field, value, names)?
+            }
+        };
+        if fresh { Ok(()) } else { Err(ReadErrorKind::Duplicate { field: field.to_string() }) }
     }
 
     /// Sets a field, and returns whether it was not set before.
@@ -90,10 +116,7 @@ impl Fields {
                 let f = value.as_str().ok_or_else(|| fields::wrong("f", F, &value))?;
                 put(&mut self.f, names.get(f))
             }
-            "node" => {
-                self.node = fields::node(&value, names)?;
-                !std::mem::replace(&mut self.node_seen, true)
-            }
+            "node" => self.put_node(fields::node(&value, names)?),
             "key" => put(&mut self.key, value),
             "value" => put(&mut self.value, value),
             "error" => put(&mut self.error, value),
@@ -103,6 +126,11 @@ impl Fields {
                 fresh
             }
         })
+    }
+
+    fn put_node(&mut self, node: Option<Name>) -> bool {
+        self.node = node;
+        !std::mem::replace(&mut self.node_seen, true)
     }
 }
 
