@@ -180,13 +180,20 @@ fn search(
     sources::search(registers, &criterion, &limits)
 }
 
-/// Returns the cycles that violate a guarantee, and the number of keys with a violation.
+/// Returns the cycles that violate a guarantee, at most one per key, each as its demands in order.
+/// Also returns the number of keys with a violation.
 fn violations(
     sessions: &Sessions<'_>,
     demands: &[Demand],
     guarantee: Model,
 ) -> (Vec<Vec<Demand>>, usize) {
-    let mut found = cycles(sessions, demands, |it| guarantee == ALL_FOUR || it.is_of(guarantee));
+    let edges = (0..).zip(demands).filter(|(_, it)| guarantee == ALL_FOUR || it.is_of(guarantee));
+    let edges = edges.map(|(number, it)| (it.older, Labelled(it.newer, number))).collect();
+    let join = |cycle: Vec<u32>| {
+        let cycle: Vec<_> = cycle.iter().map(|number| &demands[*number as usize]).collect();
+        demand::join_horizons(sessions, &cycle)
+    };
+    let mut found: Vec<_> = cycle::find(sessions, edges).into_iter().map(join).collect();
     let key = |demand: &Demand| sessions.key_of(demand.older);
     let mut keys: BTreeSet<u32> = found.iter().flatten().map(key).collect();
     let early = demand::reads_of_own_future(sessions);
@@ -194,20 +201,6 @@ fn violations(
     let first = early.first().filter(|_| found.is_empty());
     found.extend(first.map(|demand| vec![*demand]));
     (found, keys.len())
-}
-
-/// Returns the cycles that these demands form, at most one per key, each as its demands in order.
-fn cycles(
-    sessions: &Sessions<'_>,
-    demands: &[Demand],
-    chosen: impl Fn(&Demand) -> bool,
-) -> Vec<Vec<Demand>> {
-    let edges = (0..).zip(demands).filter(|(_, demand)| chosen(demand));
-    let edges = edges.map(|(number, it)| (it.older, Labelled(it.newer, number))).collect();
-    let found = cycle::find(sessions, edges).into_iter();
-    let of_cycle =
-        |cycle: Vec<u32>| -> Vec<_> { cycle.iter().map(|n| &demands[*n as usize]).collect() };
-    found.map(|cycle| demand::join_horizons(sessions, &of_cycle(cycle))).collect()
 }
 
 fn anomaly(name: &str, sessions: &Sessions<'_>, cycle: &[Demand]) -> Anomaly {

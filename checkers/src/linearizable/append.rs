@@ -35,12 +35,6 @@ const UNKNOWN: ValueId = u32::MAX;
 /// The budget of the search that only improves an explanation.
 const EVIDENCE_STEPS: u64 = 100_000;
 
-/// Checks one list.
-pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
-    let report = by_reads(context)?;
-    with_results(context, report, Value::is_success)
-}
-
 /// Rejects a valid report if a change returned contents, which may show a lost update: a list, or a
 /// text that ends with a piece that was added. The text of a write must have a second piece before
 /// that, or begin with one. A row whose only item `is_status` is no such list.
@@ -88,7 +82,7 @@ pub(super) fn with_results(
 }
 
 /// Checks one list by the results of its reads.
-fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+pub(super) fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     if context.must_search {
         return search(context);
     }

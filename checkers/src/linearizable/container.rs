@@ -43,7 +43,13 @@ pub(crate) fn check(
     let mut calls = container.calls.iter();
     let unranked = calls.find(|call| matches!(call.action, Action::Add(item) if is_unranked(item)));
     let order = unranked.map_or(kind, |_| ModelKind::UnorderedQueue);
-    let report = by_algorithm(context, &container, kind, order);
+    let quick = (!context.must_search).then(|| by_intervals(context, &container, kind, order));
+    let report = quick.flatten().unwrap_or_else(|| match order {
+        ModelKind::Stack => container.search(context, &Stack::new()),
+        ModelKind::PriorityQueue => container.search(context, &PriorityQueue::new()),
+        ModelKind::UnorderedQueue => container.search(context, &UnorderedQueue::new()),
+        _ => container.search(context, &Queue::new()),
+    });
     if let Some(call) = unranked.filter(|_| report.outcome == Outcome::Linearizable) {
         let expected = "a number, or a list whose elements all count for its priority";
         return Err(malformed_input(&context.op(call.op as usize), expected));
@@ -60,28 +66,8 @@ pub(crate) fn check(
     refused.map_or(Ok(report), |op| Err(malformed_output(&op, "its item, true or false")))
 }
 
-/// Checks the calls of one container by the cheapest algorithm that is exact for them. Items
-/// must leave it as they leave a container of the type `order`.
-fn by_algorithm(
-    context: &mut KeyContext<'_, '_>,
-    container: &ContainerCalls<'_>,
-    kind: ModelKind,
-    order: ModelKind,
-) -> KeyReport {
-    if !context.must_search
-        && let Some(report) = by_intervals(context, container, kind, order)
-    {
-        return report;
-    }
-    match order {
-        ModelKind::Stack => container.search(context, &Stack::new()),
-        ModelKind::PriorityQueue => container.search(context, &PriorityQueue::new()),
-        ModelKind::UnorderedQueue => container.search(context, &UnorderedQueue::new()),
-        _ => container.search(context, &Queue::new()),
-    }
-}
-
-/// Decides without the search, if that is possible.
+/// Decides without the search, if that is possible. Items must leave the container as they leave
+/// one of the type `order`.
 fn by_intervals(
     context: &KeyContext<'_, '_>,
     container: &ContainerCalls<'_>,

@@ -60,7 +60,7 @@ fn by_zones(register: &RegisterCalls<'_>) -> Option<Result<(), Conflict>> {
     let mut clusters = Clusters::new(&register.calls, register.values.len())?;
     match clusters.decide() {
         Err(conflict) => Some(Err(conflict)),
-        Ok(zones) => refused::decide(&clusters, &register.calls, &zones),
+        Ok(zones) => refused::decide(&clusters, &zones),
     }
 }
 

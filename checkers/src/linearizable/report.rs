@@ -146,7 +146,9 @@ fn check_until(
 pub(super) fn check_key(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> KeyReport {
     let checked = match kind {
         ModelKind::Register => register::check(context),
-        ModelKind::AppendList => append::check(context),
+        ModelKind::AppendList => {
+            append::by_reads(context).and_then(|it| with_results(context, it, Value::is_success))
+        }
         ModelKind::AppendString => strings::check(context),
         ModelKind::MultiRegister => transactional::check(context),
         // Here, `[true]` may say that something changed.

@@ -224,12 +224,7 @@ fn add(report: &mut CheckerReport, model: Model, findings: Conclusion, effort: O
     report.models.insert(model.name().into(), valid);
     add_implied(&mut report.models, model, valid, &findings);
     if let Some(effort) = effort {
-        let detail = json!({
-            "links": effort.links,
-            "choices": effort.decisions,
-            "conflicts": effort.conflicts,
-        });
-        report.details.insert(model.name().into(), detail);
+        report.details.insert(model.name().into(), json!(effort));
     }
     for anomaly in findings.anomalies {
         if !report.anomalies.contains(&anomaly) {

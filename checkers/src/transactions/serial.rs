@@ -98,11 +98,12 @@ impl Default for Options<'_> {
 }
 
 /// The effort that a check took.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Effort {
     /// The number of order relations known before the search began, without implied ones.
     pub links: usize,
     /// The number of choices that the search made.
+    #[serde(rename = "choices")]
     pub decisions: u64,
     /// The number of choices that turned out to be wrong.
     pub conflicts: u64,

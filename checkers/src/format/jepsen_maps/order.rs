@@ -127,7 +127,9 @@ pub(super) fn merge_marks(drafts: &mut [Draft]) -> Option<(Name, Value)> {
     let (sum, all) = (counts.iter().copied().reduce(i64::saturating_add)?, drafts.len() as i64);
     let mut lines: BTreeMap<_, i64> = BTreeMap::new();
     let key = |it: &Draft| it.key.as_ref().map(key_text);
-    drafts.iter().for_each(|it| *lines.entry(key(it)).or_default() += 1);
+    for draft in &*drafts {
+        *lines.entry(key(draft)).or_default() += 1;
+    }
     let is_complete = drafts.iter().all(|it| mark(it).is_none_or(|count| count <= lines[&key(it)]))
         || drafts.iter().filter_map(|it| it.index).zip(0..).all(|(index, at)| index == at);
     for draft in &mut *drafts {

@@ -24,9 +24,9 @@ const PASSES_MAX: usize = 64;
 /// Returns `None` if the question is left open.
 pub(super) fn decide(
     clusters: &Clusters<'_>,
-    calls: &[RegisterCall],
     zones: &[(ValueId, Zone)],
 ) -> Option<Result<(), Conflict>> {
+    let calls = clusters.calls;
     let refused = (0u32..).zip(calls).filter_map(|(index, call)| match call.action {
         Action::Refused(old) => Some((old, index)),
         _ => None,
@@ -42,10 +42,8 @@ pub(super) fn decide(
     };
     let mut spare: Vec<u32> = calls.iter().filter(is_spare).map(|call| call.invoke).collect();
     spare.sort_unstable();
-    let conflict = zones.iter().find_map(|(head, _)| impossible(clusters, calls, *head, &refused));
-    let fits = |order| {
-        Schedule::new(clusters, calls, &heads(zones, order)).satisfy(calls, &refused, &spare)
-    };
+    let conflict = zones.iter().find_map(|(head, _)| impossible(clusters, *head, &refused));
+    let fits = |order| Schedule::new(clusters, zones, order).satisfy(calls, &refused, &spare);
     conflict.map(Err).or_else(|| ORDERS.into_iter().any(fits).then_some(Ok(())))
 }
 
@@ -56,26 +54,17 @@ const ORDERS: [fn(&Zone) -> u64; 3] = [
     |zone| u64::from(zone.first_end) + u64::from(zone.last_begin),
 ];
 
-/// Returns the first values of all chains, sorted by the key `order`. The chain of the initial
-/// value comes first, whatever its zone.
-fn heads(zones: &[(ValueId, Zone)], order: fn(&Zone) -> u64) -> Vec<ValueId> {
-    let mut zones = zones.to_vec();
-    zones[1..].sort_by_key(|(_, zone)| order(zone));
-    zones.into_iter().map(|(head, _)| head).collect()
-}
-
 /// Returns whether some order of the chains gives each refused `original` call a moment at which
 /// the value is not the expected one. Values may have several versions here; `value_of` maps each
 /// version to its value. The result `false` proves nothing.
 pub(super) fn fits(
     clusters: &Clusters<'_>,
-    calls: &[RegisterCall],
     zones: &[(ValueId, Zone)],
     value_of: &[ValueId],
     original: &[RegisterCall],
 ) -> bool {
     ORDERS.iter().any(|order| {
-        let mut times = Schedule::new(clusters, calls, &heads(zones, *order));
+        let mut times = Schedule::new(clusters, zones, *order);
         times.earliest() && original.iter().all(|call| times.allows(call, value_of))
     })
 }
@@ -84,14 +73,13 @@ pub(super) fn fits(
 /// present all the time, with the two calls that prove it.
 fn impossible(
     clusters: &Clusters<'_>,
-    calls: &[RegisterCall],
     head: ValueId,
     refused: &[(ValueId, u32)],
 ) -> Option<Conflict> {
     let values: Vec<ValueId> = clusters.chain(head).collect();
     let extend = |zone: &mut Zone, more: &[u32]| {
         for index in more.iter().filter(|index| **index != NONE) {
-            zone.add(*index, &calls[*index as usize]);
+            zone.add(*index, &clusters.calls[*index as usize]);
         }
     };
     // For each value, the zone of its calls and those of all later values.
@@ -108,7 +96,7 @@ fn impossible(
         extend(&mut earlier, &[cluster.installer, cluster.last_begin, cluster.next]);
         let since = if *value == INITIAL { Zone::START } else { later };
         for (_, index) in with_key(refused, value) {
-            let call = &calls[*index as usize];
+            let call = &clusters.calls[*index as usize];
             if since.first_end < call.invoke && earlier.last_begin > call.complete {
                 return Some(Conflict::Refusal(*index, since.ends, earlier.begins));
             }
@@ -139,11 +127,14 @@ struct Schedule {
 }
 
 impl Schedule {
-    fn new(clusters: &Clusters<'_>, calls: &[RegisterCall], heads: &[ValueId]) -> Schedule {
-        let call = |index: u32| calls.get(index as usize);
-        let lifetimes = heads
+    /// Sorts the chains by the key `order`. That of the initial value is first, whatever its zone.
+    fn new(clusters: &Clusters<'_>, zones: &[(ValueId, Zone)], order: fn(&Zone) -> u64) -> Self {
+        let mut zones = zones.to_vec();
+        zones[1..].sort_by_key(|(_, zone)| order(zone));
+        let call = |index: u32| clusters.calls.get(index as usize);
+        let lifetimes = zones
             .iter()
-            .flat_map(|head| clusters.chain(*head))
+            .flat_map(|(head, _)| clusters.chain(*head))
             .map(|value| {
                 let cluster = &clusters.clusters[value as usize];
                 let installer = call(cluster.installer);

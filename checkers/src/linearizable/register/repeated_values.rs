@@ -198,11 +198,10 @@ fn by_versions(
         return by_zones(unique);
     }
     let mut clusters = Clusters::new(&unique.calls, unique.values.len())?;
-    let zones = match clusters.decide() {
-        Ok(zones) => zones,
-        Err(conflict) => return Some(Err(conflict)),
-    };
-    refused::fits(&clusters, &unique.calls, &zones, value_of, &register.calls).then_some(Ok(()))
+    match clusters.decide() {
+        Ok(zones) => refused::fits(&clusters, &zones, value_of, &register.calls).then_some(Ok(())),
+        Err(conflict) => Some(Err(conflict)),
+    }
 }
 
 /// Returns a call that observed a value that nobody can have written.

@@ -111,7 +111,7 @@ pub(super) struct Cluster {
 
 /// The clusters of the calls of one key.
 pub(super) struct Clusters<'a> {
-    calls: &'a [RegisterCall],
+    pub(super) calls: &'a [RegisterCall],
     pub(super) clusters: Vec<Cluster>,
 }
 

@@ -1,6 +1,5 @@
 //! The result of checking one history against one model.
 
-use quorate_checkers::consistency::{self, ModelResult};
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::verdict::{Anomaly, Valid};
 use serde::Serialize;
@@ -27,16 +26,6 @@ pub(super) type Results = (BTreeMap<Model, Cell>, BTreeMap<Model, Anomaly>);
 impl Cell {
     pub(super) fn new(valid: Valid, why: Option<String>) -> Cell {
         Cell { valid, violations: 0, unit: "", why, implied_by: None }
-    }
-
-    pub(super) fn of(result: &ModelResult) -> Cell {
-        Cell {
-            valid: result.valid,
-            violations: result.violations,
-            unit: consistency::unit(result.model),
-            why: result.why.clone(),
-            implied_by: result.implied_by,
-        }
     }
 
     /// Returns the text of the cell: `yes`, `yes (by sequential)`, `no (3 reads)`,

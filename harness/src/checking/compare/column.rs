@@ -11,7 +11,7 @@ use crate::terminal::summary;
 use crate::text;
 use quorate_checkers::ambiguity::{change_of_other_keys, unchecked_change};
 use quorate_checkers::checker::Claims;
-use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, SmallestK};
+use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, ModelResult, SmallestK};
 use quorate_checkers::final_phase;
 use quorate_checkers::history::History;
 use quorate_checkers::invariants::is_log;
@@ -375,9 +375,14 @@ fn object(history: &History, kinds: &[ModelKind], options: &linearizable::Option
 }
 
 fn decide(history: &History, models: &[Model], options: &linearizable::Options<'_>) -> Results {
-    let results = ConsistencyChecker::new(history, *options).all(models);
-    let cells = results.iter().map(|it| (it.model, Cell::of(it))).collect();
-    (cells, results.into_iter().filter_map(|it| Some((it.model, it.anomaly?))).collect())
+    let (mut cells, mut anomalies) = Results::default();
+    for result in ConsistencyChecker::new(history, *options).all(models) {
+        let ModelResult { model, valid, why, violations, anomaly, implied_by } = result;
+        let unit = consistency::unit(model);
+        cells.insert(model, Cell { valid, violations, unit, why, implied_by });
+        anomalies.extend(anomaly.map(|anomaly| (model, anomaly)));
+    }
+    (cells, anomalies)
 }
 
 fn models(cells: &BTreeMap<Model, Cell>, valid: Valid) -> Vec<Model> {

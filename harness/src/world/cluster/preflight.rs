@@ -6,7 +6,6 @@ use anyhow::{Result, anyhow, ensure};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::statvfs::statvfs;
 use quorate_targets::node::NodeId;
-use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
@@ -42,11 +41,7 @@ pub fn preflight(folder: &Path, members: &[NodeId], clients: usize) -> Result<()
         let data = node_folder(folder, *node).join("data");
         std::fs::create_dir_all(&data).map_err(|error| to_error(&data, error))?;
     }
-    let probe = folder.join(".probe");
-    let written = write_probe(&probe);
-    // The file may exist although writing it failed.
-    let _ = std::fs::remove_file(&probe);
-    written.map_err(|error| to_error(folder, error))?;
+    write_probe(folder).map_err(|error| to_error(folder, error))?;
     check_space(folder)?;
     open_files(members.len(), clients)
 }
@@ -58,8 +53,8 @@ pub fn check_space(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-fn write_probe(path: &Path) -> io::Result<()> {
-    let mut file = File::create(path)?;
+fn write_probe(folder: &Path) -> io::Result<()> {
+    let mut file = tempfile::tempfile_in(folder)?;
     file.write_all(&vec![0; PROBE_BYTES])?;
     file.sync_all()
 }

@@ -33,9 +33,7 @@ use quorate_targets::node::Status;
 use quorate_workloads::registry::Entry;
 use quorate_workloads::workload::Check;
 use reqwest::Url;
-use serde_json::Value;
 use session::{Open, Sql};
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -246,16 +244,6 @@ async fn store(open: &mut Open, op: store::Op) -> Result<store::Response, CallEr
     }
 }
 
-/// Returns the results of reads that were combined into one SELECT. A key may be read repeatedly.
-fn results<'a>(
-    reads: &'a [txn::MicroOp],
-    found: &'a BTreeMap<String, Value>,
-) -> impl Iterator<Item = txn::MicroOp> + 'a {
-    reads.iter().map(|txn::MicroOp(kind, key, _)| {
-        txn::MicroOp(*kind, key.clone(), found.get(key).cloned().unwrap_or_default())
-    })
-}
-
 /// Runs all operations of a transaction, with a pause before the last, and commits.
 async fn transaction(
     deadline: Instant,
@@ -276,8 +264,7 @@ async fn transaction(
                 let result = open.step(*kind, key, value).await?;
                 done.push(txn::MicroOp(*kind, key.clone(), result));
             } else {
-                let keys: Vec<&str> = part.iter().map(|op| op.1.as_str()).collect();
-                done.extend(results(part, &open.read_all(&keys).await?));
+                done.extend(open.read_all(part).await?);
             }
         }
         Ok::<_, SqlError>(done)
@@ -302,22 +289,11 @@ async fn transaction(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_targets::api::txn::{Kind, MicroOp};
 
     #[test]
     fn replicas_do_not_promise_linearizable_registers() {
         let register = quorate_workloads::registry::find("register").unwrap();
         assert_eq!(promise(register, Level::Serializable, false), Some("linearizable"));
         assert_eq!(promise(register, Level::Serializable, true), None);
-    }
-
-    #[test]
-    fn a_key_that_is_read_twice_has_two_results() {
-        let read = |key: &str, value| MicroOp(Kind::R, key.to_owned(), value);
-        let reads = ["a", "b", "a", "c"].map(|key| read(key, Value::Null));
-        let found = BTreeMap::from([("a".to_owned(), 1.into()), ("b".to_owned(), 2.into())]);
-        let expected =
-            [read("a", 1.into()), read("b", 2.into()), read("a", 1.into()), read("c", Value::Null)];
-        assert_eq!(results(&reads, &found).collect::<Vec<_>>(), expected);
     }
 }

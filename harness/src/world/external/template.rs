@@ -153,15 +153,10 @@ pub(crate) fn is_word(name: &str) -> bool {
 /// Returns the position of the closing brace, given the text after the opening one.
 pub(super) fn closing(text: &str) -> Option<usize> {
     let mut open = 0;
-    for (at, c) in text.char_indices() {
-        match c {
-            '{' => open += 1,
-            '}' if open == 0 => return Some(at),
-            '}' => open -= 1,
-            _ => {}
-        }
-    }
-    None
+    text.find(|c: char| {
+        open += i32::from(c == '{') - i32::from(c == '}');
+        open < 0
+    })
 }
 
 #[cfg(test)]

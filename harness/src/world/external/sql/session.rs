@@ -6,7 +6,6 @@ use crate::world::external::common::{COMMA, parse};
 use quorate_targets::api::txn::{Kind, MicroOp};
 use reqwest::Url;
 use serde_json::Value;
-use std::collections::BTreeMap;
 
 /// The settings that determine the SQL of a run.
 #[derive(Clone, Debug)]
@@ -132,21 +131,15 @@ impl Open {
         Ok(value_of(&found.concat()))
     }
 
-    /// Reads keys of the same table. Keys that were never written are missing in the result.
-    pub(super) async fn read_all(
-        &mut self,
-        keys: &[&str],
-    ) -> Result<BTreeMap<String, Value>, SqlError> {
+    /// Carries out reads of the same table with one SELECT.
+    pub(super) async fn read_all(&mut self, reads: &[MicroOp]) -> Result<Vec<MicroOp>, SqlError> {
+        let keys: Vec<&str> = reads.iter().map(|op| op.1.as_str()).collect();
         let table = self.sql.table_of(keys.first().copied().unwrap_or_default());
         let each = vec!["?"; keys.len()].join(", ");
         let lock = if self.sql.lock { " FOR UPDATE" } else { "" };
         let read = format!("SELECT k, v FROM {table} WHERE k IN ({each}){lock}");
-        let found = self.connection.find(&read, keys).await?.into_iter();
-        let mut rows: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for [key, value] in found.filter_map(|row| <[String; 2]>::try_from(row).ok()) {
-            rows.entry(key).or_default().push(value);
-        }
-        Ok(rows.into_iter().map(|(key, rows)| (key, value_of(&rows))).collect())
+        let found = self.connection.find(&read, &keys).await?;
+        Ok(reads.iter().map(|read| result(read, &found)).collect())
     }
 
     /// Writes a value; `null` deletes the row.
@@ -247,6 +240,13 @@ impl Open {
     }
 }
 
+/// Returns the result of a read, given the rows `[k, v]` of several keys.
+fn result(MicroOp(kind, key, _): &MicroOp, found: &[Vec<String>]) -> MicroOp {
+    let own = found.iter().filter_map(|row| row.as_array::<2>()).filter(|[k, _]| k == key);
+    let values: Vec<String> = own.map(|[_, v]| v.clone()).collect();
+    MicroOp(*kind, key.clone(), value_of(&values))
+}
+
 /// Returns the value in the rows of one key. Several rows violate its uniqueness, so they become a
 /// value that nobody wrote.
 fn value_of(rows: &[String]) -> Value {
@@ -257,6 +257,16 @@ fn value_of(rows: &[String]) -> Value {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn a_key_that_is_read_twice_has_two_results() {
+        let read = |key: &str, value| MicroOp(Kind::R, key.to_owned(), value);
+        let reads = ["a", "b", "a", "c"].map(|key| read(key, Value::Null));
+        let found = [["a", "1"], ["b", "2"]].map(|row| row.map(String::from).to_vec());
+        let expected =
+            [read("a", 1.into()), read("b", 2.into()), read("a", 1.into()), read("c", Value::Null)];
+        assert_eq!(reads.map(|read| result(&read, &found)), expected);
+    }
 
     #[test]
     fn a_second_row_with_the_same_key_is_not_hidden() {
