@@ -4,7 +4,7 @@
 //! error is below ε, but it can notice a large one. As in `CockroachDB`, it keeps asking its peers
 //! for their time, and uses its clock only while a majority has recently confirmed it.
 
-use super::{SWEEP, tablet::Rules};
+use super::SWEEP;
 use crate::bugs::Bug;
 use crate::node::{Config, NodeId, Time};
 use std::collections::BTreeMap;
@@ -66,12 +66,17 @@ pub(super) struct Clock {
 
 impl Clock {
     /// Creates the clock of a node. That of n1 is fast, of n2 slow, of n3 exact, and so on.
-    pub(super) fn new(config: &Config, rules: &Rules) -> Clock {
+    pub(super) fn new(
+        config: &Config,
+        uncertainty: Timestamp,
+        skew: Timestamp,
+        unsynced: Duration,
+    ) -> Clock {
         Clock {
             config: config.clone(),
-            uncertainty: rules.uncertainty,
-            skew: [0, rules.skew, -rules.skew][usize::from(config.id.0 % 3)],
-            unsynced: if config.id == NodeId(2) { rules.unsynced } else { Duration::ZERO },
+            uncertainty,
+            skew: [0, skew, -skew][usize::from(config.id.0 % 3)],
+            unsynced: if config.id == NodeId(2) { unsynced } else { Duration::ZERO },
             reading: Time(0),
             confirmed: BTreeMap::new(),
             halted: false,
