@@ -6,7 +6,7 @@ use super::jepsen_maps::{self, Draft, Notes, TUPLES};
 use super::json::{self, Problem};
 use super::{Format, Options, ParseResult, syntax};
 use crate::history::{EventView, History, Names, ParsedHistory, Process, ReadErrorKind};
-use crate::value::{Value, write_json};
+use crate::value::{Value, write_json as write_json_value, write_string};
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
@@ -133,8 +133,16 @@ fn edn_line(out: &mut String, event: EventView<'_>, fields: &[(&str, Value)]) ->
 }
 
 fn json_line(out: &mut String, event: EventView<'_>, fields: &[(&str, Value)]) -> std::fmt::Result {
-    let head = [("type", Value::str(event.kind().name())), ("f", Value::str(event.f().as_str()))];
-    write_json(out, &Value::object(head.into_iter().chain(fields.iter().cloned())))
+    write!(out, "{{\"type\":\"{}\",\"f\":", event.kind())?;
+    write_string(out, event.f())?;
+    for (name, value) in fields {
+        out.push(',');
+        write_string(out, name)?;
+        out.push(':');
+        write_json_value(out, value)?;
+    }
+    out.push('}');
+    Ok(())
 }
 
 /// Returns the fields of an event after its type and name, in Jepsen's order. The key is a

@@ -616,6 +616,9 @@ fn final_reads_continue_a_session_only_at_its_node() {
     // With enough operations, the run is unknown for that reason.
     assert!(ran.code == Some(0) || ran.stdout.contains("their own client"), "{}", ran.stdout);
     assert_ne!(ran.code, Some(1), "{}", ran.stdout);
+    for passed in ["consistency  valid", "recovery     valid", "stats        valid"] {
+        assert!(ran.stdout.contains(passed), "{}", ran.stdout);
+    }
     let history = bench.history();
     let mut finals = history.iter().skip_while(|event| event["f"] != "final-phase");
     assert!(finals.any(|event| event["process"] == 0 && event["node"] == "n1"));
