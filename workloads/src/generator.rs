@@ -158,7 +158,7 @@ pub trait Combine: Generator + Sized {
 
     /// Ends `length` after its first operation.
     fn time_limit(self, length: Duration) -> TimeLimit<Self> {
-        TimeLimit::new(self, length)
+        TimeLimit { generator: self, length, end: None }
     }
 }
 

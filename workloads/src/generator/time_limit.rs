@@ -7,15 +7,9 @@ use std::time::Duration;
 /// The generator that [`Combine::time_limit`](super::Combine::time_limit) returns.
 #[derive(Clone, Debug)]
 pub struct TimeLimit<G> {
-    generator: G,
-    length: Duration,
-    end: Option<Nanos>,
-}
-
-impl<G> TimeLimit<G> {
-    pub(super) fn new(generator: G, length: Duration) -> Self {
-        TimeLimit { generator, length, end: None }
-    }
+    pub(super) generator: G,
+    pub(super) length: Duration,
+    pub(super) end: Option<Nanos>,
 }
 
 impl<G: Generator> Generator for TimeLimit<G> {
