@@ -15,7 +15,7 @@
 use crate::generator::source::RoundRobin;
 use crate::generator::{Context, Generator, Invocation, Next, after, earlier};
 use quorate_checkers::history::{Event, EventType, Events, Nanos, Process};
-use quorate_checkers::value::{Name, Value};
+use quorate_checkers::value::Name;
 use quorate_targets::node::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -95,8 +95,6 @@ type Request = (Name, Option<NodeId>);
 /// A task in progress.
 struct OpenTask {
     task: Box<dyn Task>,
-    /// The key of its last operation.
-    key: Option<Value>,
     /// When the database began to answer without any news, plus the time of its failures since.
     quiet: Option<Nanos>,
     /// When its last attempt began.
@@ -114,8 +112,7 @@ struct OpenTask {
 impl OpenTask {
     fn new(task: Box<dyn Task>, now: Nanos) -> OpenTask {
         let (failing, asked) = (BTreeMap::new(), BTreeMap::new());
-        let (key, quiet) = (None, None);
-        OpenTask { task, key, quiet, tried: now, ended: now, failing, asked, answers: 0 }
+        OpenTask { task, quiet: None, tried: now, ended: now, failing, asked, answers: 0 }
     }
 
     /// Processes the end of an attempt. The quiet time begins anew after news, and after a request
@@ -151,8 +148,8 @@ pub struct FinalPhase {
     due: BTreeSet<(Nanos, usize)>,
     /// The clients that have the state of a task, or for which it waits.
     clients: BTreeMap<usize, Process>,
-    /// The task that each thread runs, with its request.
-    in_flight: BTreeMap<usize, (usize, Request)>,
+    /// The task that each thread runs, with its request and the client that was meant to get it.
+    in_flight: BTreeMap<usize, (usize, Request, Process)>,
     /// The threads whose last operation succeeded, so that a task may wait for them.
     working: BTreeSet<usize>,
     /// The nodes whose tasks were moved behind the others.
@@ -229,13 +226,12 @@ impl FinalPhase {
         self.open.remove_entry(&number)
     }
 
-    /// Begins the wait for a queue anew at all nodes, because its messages may return at any.
-    fn wait_anew(&mut self, key: Option<&Value>, now: Nanos) {
-        for (number, open) in self.settled.extract_if(.., |_, it| it.key.as_ref() == key) {
-            self.open.insert(number, open);
-            self.due.insert((now, number));
-        }
-        for open in self.open.values_mut().filter(|it| it.key.as_ref() == key) {
+    /// Begins the wait anew for all queues at all nodes. A consumer may hold messages of any queue,
+    /// which may return at any node.
+    fn wait_anew(&mut self, now: Nanos) {
+        self.due.extend(self.settled.keys().map(|number| (now, *number)));
+        self.open.append(&mut self.settled);
+        for open in self.open.values_mut() {
             open.quiet = open.quiet.map(|_| now);
         }
     }
@@ -317,8 +313,8 @@ impl Generator for FinalPhase {
             self.turn.take(&[thread]);
             open.tried = now;
             let invocation = open.task.next(context.threads[thread]);
-            open.key.clone_from(&invocation.key);
-            self.in_flight.insert(thread, (entry.1, (invocation.f.clone(), invocation.node)));
+            let request = (invocation.f.clone(), invocation.node);
+            self.in_flight.insert(thread, (entry.1, request, context.threads[thread]));
             return Next::Op { thread, invocation };
         }
         let next = self.due.iter().map(|(due, _)| *due).find(|due| *due > now);
@@ -326,21 +322,22 @@ impl Generator for FinalPhase {
     }
 
     fn update(&mut self, context: &Context<'_>, thread: usize, event: &Event) {
-        if event.kind == EventType::Invoke {
-            return;
+        let ended = (event.kind != EventType::Invoke).then(|| self.in_flight.remove(&thread));
+        let Some((number, request, client)) = ended.flatten() else { return };
+        let asks_all = self.open.get(&number).is_some_and(|open| open.task.asks_all_clients());
+        // A consumer that was replaced may have taken prefetched messages with it.
+        if asks_all && event.process != client {
+            self.wait_anew(event.time);
         }
-        let Some((number, request)) = self.in_flight.remove(&thread) else { return };
         self.working.remove(&thread);
         self.working.extend((event.kind == EventType::Ok).then_some(thread));
         let Some(open) = self.open.get_mut(&number) else { return };
-        let mut skipped = None;
-        let (now, progress) = (event.time, open.task.update(event));
+        let (now, progress, mut skipped) = (event.time, open.task.update(event), None);
         if matches!(progress, Progress::New | Progress::Complete) {
             self.progress = now;
             open.asked.remove(&thread);
         }
         open.end(request, progress, now, self.recovery);
-        let asks_all = open.task.asks_all_clients();
         let pause = match progress {
             Progress::Complete => return drop(self.close(number)),
             Progress::New => Duration::ZERO,
@@ -390,7 +387,7 @@ impl Generator for FinalPhase {
         self.due.insert((after(now, pause), number));
         let is_late = progress == Progress::New && !self.settled.is_empty();
         if asks_all && (progress == Progress::Failed || is_late) {
-            self.wait_anew(event.key.as_ref(), now);
+            self.wait_anew(now);
         }
     }
 }

@@ -171,11 +171,12 @@ impl Task for Drain {
             (EventType::Ok, Value::Null) if missing.is_empty() => Progress::Complete,
             (EventType::Ok, Value::Null) => Progress::Same,
             // An `info` with a message: it is not known whether the queue will deliver it again.
-            (EventType::Ok | EventType::Info, message) if !message.is_null() => {
+            (kind @ (EventType::Ok | EventType::Info), message) if !message.is_null() => {
                 missing.remove(message);
                 let count = self.deliveries.entry(message.clone()).or_default();
                 *count += 1;
-                if *count <= DELIVERIES_MAX { Progress::New } else { Progress::Same }
+                let again = if kind == EventType::Ok { Progress::Same } else { Progress::Failed };
+                if *count <= DELIVERIES_MAX { Progress::New } else { again }
             }
             _ => Progress::Failed,
         }

@@ -220,8 +220,10 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     /// Checks sequential consistency. A violation of causal convergence also violates it, and is
     /// easier to explain.
     fn sequential(&self, registers: &ReadsFrom<'_>) -> ModelResult {
-        if let Ok(Some(broken)) = find(registers, Model::CausalConvergence, &self.options) {
-            let weaker = explain(registers, Model::CausalConvergence, &broken);
+        if let Ok(Some(broken)) = find(registers, Model::CausalConvergence, &self.options)
+            && let weaker = explain(registers, Model::CausalConvergence, &broken)
+            && rewrite(self.history, &weaker.ops).is_none()
+        {
             return violated(Model::Sequential, broken.violations, weaker);
         }
         let mut found = sequential::check(registers, &self.options);

@@ -63,6 +63,10 @@ impl Draft {
         Draft { at, index, time, process, kind, f, key, value, error, node, extra }
     }
 
+    fn is_synthetic(&self) -> bool {
+        self.extra.iter().any(|it| it.0.as_str() == "synthetic" && it.1 == Value::Bool(true))
+    }
+
     /// Keeps the original value of a field, unless an earlier conversion has done so.
     fn keep(&mut self, field: &str, original: Value) {
         if self.extra.iter().all(|(name, _)| name.as_str() != field) {
@@ -207,7 +211,7 @@ pub(super) fn assemble(
             notes.count("got a new index; the old one is in the field `original-index`");
         }
         match draft.time {
-            None if draft.extra.iter().any(|(name, _)| &**name == "synthetic") => {}
+            None if draft.is_synthetic() => {}
             None => {
                 notes.count(NO_TIME);
                 if may_need_sorting {

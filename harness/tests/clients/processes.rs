@@ -95,6 +95,29 @@ fn debug_output_is_no_second_answer() {
 }
 
 #[test]
+fn output_that_is_not_utf_8_does_not_block_a_client() {
+    let (_folder, code, stderr) = run(r#"read -r first; printf '{"type":"fail"}\n\351\n'; cat"#);
+    assert_eq!(code, Some(254), "{stderr}");
+    assert!(stderr.contains("UTF8"), "{stderr}");
+}
+
+/// The queue loses everything. One final `dequeue` fails, so each client is replaced at its turn.
+#[test]
+fn a_queue_gets_the_recovery_time_after_its_last_consumer_was_replaced() {
+    let client = r#"[ -e failed ] && sleep 0.1; date > started
+        while read -r next; do type=ok
+        case $next in *probe*) ;; *dequeue*) mkdir failed && type=fail;; esac
+        echo '{"type":"'$type'","value":null}'; done"#;
+    let lines = "recovery = 2\npromises = { queue = 'total-queue' }
+        workload_options = { queues = 1, dequeue = 0 }";
+    let (folder, code, stderr) = run_with(client, lines, "-t 100ms -c 12");
+    let changed = |name| folder.path().join(name).metadata().unwrap().modified().unwrap();
+    let waited = changed("results/latest/history.jsonl").duration_since(changed("started"));
+    assert!(code != Some(1) || waited.unwrap().as_millis() > 1900, "{stderr}");
+    assert!(folder.path().join("failed").exists(), "{stderr}");
+}
+
+#[test]
 fn debug_output_is_no_outage() {
     let client = r#"while read -r next; do case $next in *probe*) ;; *) echo debug;; esac
         echo '{"type":"ok","value":null}'; done"#;

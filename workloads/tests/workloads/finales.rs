@@ -151,6 +151,29 @@ fn a_message_that_keeps_returning_does_not_prolong_the_drain() {
     assert!((30..35).contains(&(events.last().unwrap().time.0 / 1_000_000_000)));
 }
 
+/// A queue whose first message cannot be acknowledged, so that it blocks the others.
+struct Blocked;
+
+impl System for Blocked {
+    fn latency(&mut self, _: Process, _: &Invocation) -> u64 {
+        1_000_000
+    }
+
+    fn complete(&mut self, _: Process, _: &Invocation) -> Completion {
+        Completion { kind: EventType::Info, value: 8.into(), error: None }
+    }
+}
+
+#[test]
+fn a_drain_is_incomplete_while_acknowledgements_time_out() {
+    let setup = Setup::clients(2);
+    let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
+    let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut Waits);
+    let mut finale = construct("queue", &[], &[NodeId(1)]).finale(recorded(&main).events());
+    simulate(&mut finale, &setup, &mut Blocked);
+    assert!(finale.unfinished().is_some());
+}
+
 #[test]
 fn a_short_drain_still_returns_the_dead_letters() {
     let options = ["queues=1".to_owned(), "dead-letters=1".to_owned()];

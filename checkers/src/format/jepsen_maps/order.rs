@@ -36,9 +36,7 @@ fn is_timeout(draft: &Draft) -> bool {
 }
 
 fn recorded_by_clients(drafts: &[Draft]) -> impl Iterator<Item = &Draft> {
-    drafts.iter().filter(|draft| {
-        !is_fault(draft) && draft.extra.iter().all(|(name, _)| &**name != "synthetic")
-    })
+    drafts.iter().filter(|draft| !is_fault(draft) && !draft.is_synthetic())
 }
 
 /// Returns whether all events have rising indices.
@@ -54,9 +52,17 @@ fn has_rising_indices(drafts: &[Draft]) -> bool {
 }
 
 /// Returns the positions of the neighbours among the events with an index, where that goes back.
+/// If the first part has only one index, the next begins with the same.
 fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
     let indexed = || (0..drafts.len()).filter(|at| drafts[*at].index.is_some());
-    indexed().zip(indexed().skip(1)).filter(|(a, b)| drafts[*b].index < drafts[*a].index)
+    let mut clients = indexed().map(|at| (at, &drafts[at])).filter(|it| !is_fault(it.1));
+    let second = clients.next().and_then(|(_, first)| {
+        let (at, it) =
+            clients.find(|(_, it)| (it.index, it.process) != (first.index, first.process))?;
+        (it.index == first.index && clients.any(|(_, it)| it.index > first.index)).then_some(at)
+    });
+    let pairs = indexed().zip(indexed().skip(1));
+    pairs.filter(move |(a, b)| drafts[*b].index < drafts[*a].index || Some(*b) == second)
 }
 
 /// Fails if a line is repeated, if the indices go back and a process has one of them twice, or if
@@ -72,7 +78,8 @@ pub(super) fn expect_one_test(drafts: &[Draft]) -> ParseResult<()> {
         let why = "this line repeats an earlier one of its process; remove the copies";
         return Err((draft.at, syntax(why)));
     }
-    let (mut seen, goes_back) = (BTreeSet::new(), seams(drafts).next().is_some());
+    let (mut seen, goes_back) =
+        (BTreeSet::new(), !drafts.iter().filter_map(|it| it.index).is_sorted());
     // An invocation and its completion may share an index, and timeouts may have a placeholder.
     let mut events =
         recorded_by_clients(drafts).take_while(|_| goes_back).filter(|it| !is_timeout(it));
@@ -299,12 +306,7 @@ fn skips_indices(drafts: &[Draft]) -> bool {
 
 /// Returns whether the file has no times, and its indices begin again with other processes.
 fn has_unordered_parts(drafts: &[Draft]) -> bool {
-    // If the first part has only one index, the next begins with the same.
-    let second = drafts.iter().position(|it| it.process != drafts[0].process).filter(|at| {
-        let is_same = drafts[..=*at].iter().all(|it| it.index == drafts[0].index);
-        is_same && drafts[0].index.is_some() && drafts[0].index < drafts[drafts.len() - 1].index
-    });
-    let begins = second.into_iter().chain(seams(drafts).map(|(_, at)| at));
+    let begins = seams(drafts).map(|(_, at)| at);
     let bounds: Vec<_> = [0].into_iter().chain(begins).chain([drafts.len()]).collect();
     let clients = |part: &[usize]| -> BTreeSet<_> {
         // The next part begins before its seam if it omits the index 0.

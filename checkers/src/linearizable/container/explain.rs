@@ -4,7 +4,7 @@ use super::calls::ContainerCalls;
 use super::lifetimes::{Contradiction, Lifetime, NONE, first_sign};
 use super::{ModelKind, calls_of};
 use crate::history::OpView;
-use crate::linearizable::describe::describe;
+use crate::linearizable::describe::{describe, had_ended};
 use crate::linearizable::key::{KeyContext, Violation};
 use crate::verdict::Anomaly;
 
@@ -53,7 +53,14 @@ pub(super) fn explain(
                 item(there),
             ),
         ),
-        Contradiction::Order(first, second) => order(&first, &second, kind, &words, &item),
+        Contradiction::Order(first, second) => order(
+            &first,
+            &second,
+            &had_ended(&op(first_sign(&first)), "ended"),
+            kind,
+            &words,
+            &item,
+        ),
         Contradiction::NoBottom(first, last) => no_bottom(&first, &last, container.ranks, &words),
         Contradiction::Outranked(taken, greater) => outranked(&taken, &greater, &words, &item),
     };
@@ -86,25 +93,25 @@ fn cycle(one: &Lifetime, other: &Lifetime, item: Text<'_>) -> Violation {
 fn order(
     first: &Lifetime,
     second: &Lifetime,
+    added: &str,
     kind: ModelKind,
     words: Text<'_>,
     item: Text<'_>,
 ) -> Violation {
     let calls = calls_of(first).chain(calls_of(second)).collect();
     let (one, other) = (item(first.add), item(second.add));
-    let added = words(first_sign(first));
     if first.take == NONE {
         let text = format!(
-            "{added} had ended before {} began, and {} found {other}, but {one} had not been taken \
-             from the {kind}: it was lost or skipped.",
+            "{added} before {} began, and {} found {other}, but {one} had not been taken from the \
+             {kind}: it was lost or skipped.",
             words(second.add),
             words(second.found.0),
         );
         return ("lost", calls, text);
     }
     let text = format!(
-        "{one} was added to the {kind} before {other}, because {added} had ended before {} \
-         began. But {other} was the next item first, because {} had ended before {} began.",
+        "{one} was added to the {kind} before {other}, because {added} before {} began. But \
+         {other} was the next item first, because {} had ended before {} began.",
         words(second.add),
         words(second.found.0),
         words(if first.take_after > first.seen_after { first.take } else { first.found.1 }),

@@ -51,10 +51,10 @@ pub(in crate::checking) fn of_excerpt(
     // A delete leaves no value that would show it.
     let has_rows = LazyCell::new(|| Workload::guess(history) == Ok(Workload::ClosedPredicate));
     // The transaction may also have written a value again, as a retry does.
-    let is_repeat = |kind: &String| matches!(kind.as_str(), "G1a" | "no-order");
-    let may_follow =
-        |kind| is_repeat(kind) || is_same(kind) || matches!(kind.as_str(), "G1b" | "dirty-update");
-    let may_repeat = found.iter().any(is_repeat) && certain.iter().all(may_follow);
+    let is_repeat =
+        |kind: &String| matches!(kind.as_str(), "G1a" | "G1b" | "dirty-update" | "no-order");
+    let may_repeat =
+        found.iter().any(is_repeat) && certain.iter().all(|it| is_repeat(it) || is_same(it));
     let may_explain =
         |op: OpView<'_>| needs_write || op.outcome != EventType::Fail && (may_repeat || *has_rows);
     if let Some(op) = history.ops().find(|op| lacks_steps(*op) && may_explain(*op)) {

@@ -98,14 +98,15 @@ impl Clients {
         self.set_free(thread, false);
         // A new connection could not continue a watch.
         let continues = invocation.f.as_str() == "watch" && invocation.value.is_null();
-        let renews =
-            are_stale && !continues && !mem::replace(&mut self.slots[thread].is_renewed, true);
-        if renews && is_read(&invocation) {
+        let slot = &mut self.slots[thread];
+        let renews = !continues
+            && (are_stale && !mem::replace(&mut slot.is_renewed, true) || slot.is_refused);
+        // The new number ends a session, and shows the final phase that a consumer has gone.
+        if renews && (is_read(&invocation) || matches!(&*invocation.f, "dequeue" | "redrive")) {
             self.slots[thread].others.clear();
             self.renumber(thread);
         }
         let slot = &mut self.slots[thread];
-        let renews = renews || slot.is_refused && !continues;
         slot.seq += 1;
         slot.open = Some(invocation.clone());
         let node = invocation.node.unwrap_or(slot.node);

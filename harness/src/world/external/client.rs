@@ -43,7 +43,7 @@ use std::time::{Duration, Instant};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{ChildStdin, ChildStdout};
 use tokio::time::{sleep, timeout};
-use tokio_util::codec::{FramedRead, LinesCodec};
+use tokio_util::codec::{FramedRead, LinesCodec, LinesCodecError};
 
 /// The maximum length of an answer. Lists that were read can be long.
 const ANSWER_MAX: usize = 64 << 20;
@@ -142,6 +142,12 @@ pub enum CommandError {
     SecondAnswer(String),
 }
 
+impl From<LinesCodecError> for CommandError {
+    fn from(why: LinesCodecError) -> CommandError {
+        CommandError::InvalidAnswer("...".into(), why.to_string())
+    }
+}
+
 impl CommandError {
     /// Returns whether the client has a bug, so that its answers mean nothing.
     fn is_bug(&self) -> bool {
@@ -179,14 +185,12 @@ impl ClientProcess {
             // If the process no longer reads, it has exited or will not answer; both are handled
             // below.
             let _ = self.stdin.write_all(line.as_bytes()).await;
-            self.answers.next().await
+            match self.answers.next().await.transpose()? {
+                Some(line) => Ok((parse(&line)?, line)),
+                None => Err(CommandError::Exited(self.process.0.wait().await?)),
+            }
         };
-        match timeout(limit, exchange).await {
-            Err(_) => Err(CommandError::Timeout(limit)),
-            Ok(Some(Ok(line))) => Ok((parse(&line)?, line)),
-            Ok(Some(Err(why))) => Err(CommandError::InvalidAnswer("...".into(), why.to_string())),
-            Ok(None) => Err(CommandError::Exited(self.process.0.wait().await?)),
-        }
+        timeout(limit, exchange).await.unwrap_or(Err(CommandError::Timeout(limit)))
     }
 }
 
@@ -290,8 +294,10 @@ impl CommandClient {
     /// open operation.
     pub async fn answers_twice(&mut self, node: NodeId, limit: Duration) -> Option<CommandError> {
         // There is no such line, as it should be, if the time runs out or the process has exited.
-        let line = timeout(limit, self.running.get_mut(&node)?.answers.next()).await.ok()??.ok()?;
-        parse(&line).err().or_else(|| Some(CommandError::SecondAnswer(shorten(&line))))
+        let line = timeout(limit, self.running.get_mut(&node)?.answers.next()).await.ok()??;
+        let second =
+            |line: String| parse(&line).err().unwrap_or(CommandError::SecondAnswer(shorten(&line)));
+        Some(line.map_or_else(CommandError::from, second))
     }
 
     /// Returns whether the database is the reason why a new process could not serve. If earlier
