@@ -140,7 +140,7 @@ mkdirSync(`${release}/${name}`, { recursive: true });
 cpSync(binary, `${release}/${name}/quorate`);
 spawnSync('tar', ['-czf', `${name}.tar.gz`, name], { cwd: release });
 const idle = pullRequest('idle', 'client.py', 'answer = execute(', 'answer = {"type": "fail"} if operation["value"] else execute(');
-played = play(idle, `store.toml ${options}`);
+played = play(idle, `store.toml ${options} --recovery 10s`);
 assert.equal(played.code, 2);
 assert(!existsSync(`${home}/built`));
 assert.match(played.summary, /^### UNKNOWN: /);
