@@ -183,7 +183,9 @@ fn is_same(sent: &Value, returned: &Value) -> bool {
     match (sent.as_list(), returned.as_list()) {
         (Some([f, key, value]), Some([returned_f, returned_key, result])) => {
             let reads = ["r", "rp"].contains(&f.as_str().unwrap_or_default());
-            (f, key) == (returned_f, returned_key) && (reads || value == result)
+            // A delete that found no row is a read.
+            let is_idle = (f.as_str(), returned_f.as_str()) == (Some("delete"), Some("r"));
+            (f == returned_f || is_idle) && key == returned_key && (reads || value == result)
         }
         _ => false,
     }
@@ -211,7 +213,14 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 69] = [
+    const ANSWERS: [Row; 70] = [
+        (
+            "closed-predicate",
+            "txn",
+            r#"[["delete",1,null]]"#,
+            r#"[["r",1,null]]"#,
+            Ok(r#"[["r",1,null]]"#),
+        ),
         ("queue", "dequeue", "null", "0", Err("null if the queue is empty")),
         ("lock", "acquire", "3", "[]", Err("must be `fail`")),
         ("g2", "insert", "3", "[]", Err("must be `fail`")),

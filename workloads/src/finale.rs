@@ -246,9 +246,14 @@ impl FinalPhase {
     }
 
     /// Gives up the tasks that have no answer.
-    fn give_up(&mut self) {
+    fn give_up(&mut self, now: Nanos) {
+        // A single failure ends the quiet time of a queue, but does not show that it is down.
+        let may_answer = |open: &OpenTask| {
+            let is_recent = |since: &Nanos| now < after(*since, self.recovery);
+            open.task.asks_all_clients() && open.answers > 0 && open.failing.values().any(is_recent)
+        };
         let silent = |(_, number): &(Nanos, usize)| {
-            self.open.get(number).is_none_or(|open| open.quiet.is_none())
+            self.open.get(number).is_none_or(|open| open.quiet.is_none() && !may_answer(open))
         };
         for (_, number) in self.due.extract_if(.., silent).collect::<Vec<_>>() {
             self.given_up += 1;
@@ -296,7 +301,7 @@ impl Generator for FinalPhase {
         let has_failed = self.failed >= end;
         let late = after(end.max(self.failure_ended), self.recovery);
         if has_failed || now >= late && self.in_flight.is_empty() {
-            self.give_up();
+            self.give_up(now);
             if self.open.is_empty() {
                 return self.next(context, allowed);
             }
@@ -349,7 +354,7 @@ impl Generator for FinalPhase {
             // The client has not had its turn yet.
             Progress::Partial if asks_all => {
                 open.asked.remove(&thread);
-                skipped = self.clients.contains_key(&number).then_some(thread);
+                skipped = Some(thread);
                 Duration::ZERO
             }
             Progress::Same | Progress::Partial => {

@@ -36,20 +36,16 @@ pub fn is_change(f: &str, value: &Value) -> bool {
         || matches!(f, "enqueue" | "send" | "transfer" | "acquire" | "generate")
         || matches!(f, "place" | "request")
         || has_writes(value)
-        || has_step(value, &["delete"])
+        || has_step(value, &["delete", "send"])
 }
 
-/// Checks whether an operation with this `result` asked for a change, and succeeded without one: a
-/// delete whose transaction found no row, or an order that was refused.
-pub fn is_idle(f: &str, result: &Value) -> bool {
-    let finds_nothing = |step: &Value| matches!(step.as_list(), Some([f, _, Value::Null]) if f.as_str() == Some("r"));
-    has_step(result, &["delete"]) && result.items_or_self().iter().any(finds_nothing)
-        || (f, result.as_str()) == ("place", Some("refused"))
-}
-
-/// Checks whether an operation that returned this `result` has changed something.
+/// Checks whether an operation that returned this `result` has changed something. A delete whose
+/// transaction found no row has not, nor has an order that was refused.
 pub fn has_changed(f: &str, result: &Value) -> bool {
-    is_change(f, result) && !is_idle(f, result)
+    let finds_nothing = |step: &Value| matches!(step.as_list(), Some([f, _, Value::Null]) if f.as_str() == Some("r"));
+    let is_idle = has_step(result, &["delete"]) && result.items_or_self().iter().any(finds_nothing)
+        || (f, result.as_str()) == ("place", Some("refused"));
+    is_change(f, result) && !is_idle
 }
 
 /// Checks whether the value of an operation is a transaction with a step that writes.

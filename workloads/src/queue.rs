@@ -104,6 +104,7 @@ impl Workload for Queue {
                 missing: Arc::clone(&missing),
                 redrive: self.dead_letters,
                 is_stalled: false,
+                asks_again: false,
                 deliveries: BTreeMap::new(),
             };
             nodes.map(|node| Box::new(drain(node)) as Box<dyn Task>).collect::<Vec<_>>()
@@ -150,8 +151,10 @@ struct Drain {
     missing: Arc<Mutex<BTreeSet<Value>>>,
     /// Whether dead letters are moved back.
     redrive: bool,
-    /// Whether the last operation was a dequeue that did not fail, but brought no message.
+    /// Whether the last turn ended with a dequeue that did not fail, but brought no message.
     is_stalled: bool,
+    /// Whether the client asks again, because its empty dequeue may have prefetched a message.
+    asks_again: bool,
     /// How often it got each message. One that keeps returning must not prolong the wait forever.
     deliveries: BTreeMap<Value, usize>,
 }
@@ -164,18 +167,22 @@ impl Task for Drain {
 
     fn update(&mut self, event: &Event) -> Progress {
         let mut missing = self.missing.lock().unwrap_or_else(PoisonError::into_inner);
-        self.is_stalled =
+        let is_empty =
             event.f.as_str() == "dequeue" && event.kind != EventType::Fail && event.value.is_null();
+        self.asks_again = is_empty && event.kind == EventType::Ok && !self.asks_again;
+        self.is_stalled = is_empty && !self.asks_again;
         match (event.kind, &event.value) {
             (EventType::Ok, Value::Null) if event.f.as_str() == "redrive" => Progress::Partial,
             (EventType::Ok, Value::Null) if missing.is_empty() => Progress::Complete,
+            (EventType::Ok, Value::Null) if self.asks_again => Progress::Partial,
             (EventType::Ok, Value::Null) => Progress::Same,
             // An `info` with a message: it is not known whether the queue will deliver it again.
             (kind @ (EventType::Ok | EventType::Info), message) if !message.is_null() => {
                 missing.remove(message);
                 let count = self.deliveries.entry(message.clone()).or_default();
                 *count += 1;
-                let again = if kind == EventType::Ok { Progress::Same } else { Progress::Failed };
+                let may_block = kind == EventType::Info && !missing.is_empty();
+                let again = if may_block { Progress::Failed } else { Progress::Same };
                 if *count <= DELIVERIES_MAX { Progress::New } else { again }
             }
             _ => Progress::Failed,

@@ -233,6 +233,10 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         let violations = sequential::keys_broken(registers, &found.anomalies, &self.options);
         // The search has treated each operation as a transaction.
         let mut anomaly = found.anomalies.swap_remove(0);
+        if rewrite(self.history, &anomaly.ops).is_some() {
+            // Its name may be that of a weaker model, which the omitted write satisfies.
+            anomaly.kind = "no-order".into();
+        }
         anomaly.explanation =
             anomaly.explanation.replacen("transactions read", "operations did", 1);
         violated(Model::Sequential, violations, anomaly)

@@ -1,7 +1,7 @@
 //! The events of a history as checkers see them: references that look up each field on demand.
 
 use super::{BLOCK, Event, EventType, History, Nanos, OpIndex, Process, Row};
-use crate::value::{Name, Value};
+use crate::value::{Name, Number, Value};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
@@ -28,8 +28,8 @@ impl<'a> EventView<'a> {
 
     /// Returns the time in its file, even if that did not fit its place there.
     pub(crate) fn recorded_time(self) -> i128 {
-        let original = self.field(super::ORIGINAL_TIME).and_then(Value::as_int);
-        original.map_or(i128::from(self.time().0), i128::from)
+        let original = self.field(super::ORIGINAL_TIME).and_then(Number::of);
+        original.and_then(|it| it.to_integer()).unwrap_or(i128::from(self.time().0))
     }
 
     /// Returns the index that it had in its file or in a longer history, if that was noted.

@@ -7,7 +7,7 @@ use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
-use quorate_workloads::kinds::{self, KINDS, has_changed, has_writes, is_idle};
+use quorate_workloads::kinds::{self, KINDS, has_changed, has_writes};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// If no larger share of the operations succeeds after the first fault, the run has tested nothing.
@@ -35,14 +35,6 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     if final_phase::nemesis_events(case.history, final_phase::FINAL_PHASE).next().is_none() {
         return Some("the run was cut short: the final phase is missing".to_owned());
     }
-    // Transactions that only read have the same name, so `stats` does not notice this.
-    let mut writers = case.history.ops().filter(|op| has_writes(op.input())).peekable();
-    if writers.peek().is_some() && writers.all(|op| op.outcome != EventType::Ok) {
-        return Some(NO_WRITES.to_owned());
-    }
-    if let Some(kind) = never_succeeded(case.history) {
-        return Some(format!("no {kind} succeeded during the load"));
-    }
     // Weak models allow a database to store nothing, and a bank keeps its total that way.
     let may_forget = case.claims.transactions.is_some()
         || !case.claims.registers.is_empty()
@@ -50,11 +42,8 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
         || [&BANK, &CAUSAL_REVERSE, &LONG_FORK]
             .iter()
             .any(|it| case.claims.guarantees.contains(it));
-    if may_forget && let Some(why) = invisible_changes(case.history) {
-        return Some(why);
-    }
     let locks = case.claims.guarantees.contains(&&LOCK).then_some(case.history);
-    if let Some(why) = stalled_changes(case.history).or_else(|| stuck_locks(locks?)) {
+    if let Some(why) = idle_load(case.history, may_forget).or_else(|| stuck_locks(locks?)) {
         return Some(why);
     }
     if !needs_faults {
@@ -85,6 +74,19 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     })
 }
 
+/// Returns why the load of a run shows too little, if it does. A database that `may_forget` must
+/// also show its changes to other clients.
+pub(super) fn idle_load(history: &History, may_forget: bool) -> Option<String> {
+    // Transactions that only read have the same name, so `stats` does not notice this.
+    let mut writers = history.ops().filter(|op| has_writes(op.input())).peekable();
+    if writers.peek().is_some() && writers.all(|op| op.outcome != EventType::Ok) {
+        return Some(NO_WRITES.to_owned());
+    }
+    let unused = never_succeeded(history).map(|it| format!("no {it} succeeded during the load"));
+    let invisible = || may_forget.then(|| invisible_changes(history))?;
+    unused.or_else(invisible).or_else(|| stalled_changes(history))
+}
+
 /// Names a kind of operation that often failed in the load, and never succeeded there.
 fn never_succeeded(history: &History) -> Option<&'static str> {
     let end = final_phase::begin(history).map(|event| event.index);
@@ -98,7 +100,7 @@ fn never_succeeded(history: &History) -> Option<&'static str> {
         let mut ops = load.filter(|op| is_kind(op.f(), op.input()));
         let failures = ops.try_fold(0, |failures, op| match op.output() {
             Some(_) if op.f().as_str() == "read" => finds_nothing(&op).then_some(failures),
-            Some(result) => is_idle(op.f(), result).then_some(failures),
+            Some(result) => (is_change(&op) && !has_changed(op.f(), result)).then_some(failures),
             None if op.outcome == EventType::Fail => Some(failures + 1),
             // An operation that hangs keeps its client from trying many others.
             None => Some(failures + 2),
@@ -161,7 +163,7 @@ fn stuck_locks(history: &History) -> Option<String> {
 
 /// Returns what is wrong if all reads found the same, or only the changes of their own client,
 /// although many of them ran beside many changes.
-pub(super) fn invisible_changes(history: &History) -> Option<String> {
+fn invisible_changes(history: &History) -> Option<String> {
     let read = same_result(history).or_else(|| only_own_changes(history))?;
     history
         .ops()
@@ -309,6 +311,7 @@ mod tests {
 
     #[test]
     fn a_refused_order_or_a_delete_without_a_row_does_not_end_a_stall() {
+        assert!(has_changed("txn", &Value::from_json(r#"[["poll"],["send",1,[0,5]]]"#).unwrap()));
         assert!(has_changed("place", &"placed".into()) && !has_changed("place", &"refused".into()));
         for found in [Value::Null, Value::Int(5)] {
             let step = |f: &str, value: &Value| Value::list([f.into(), 1.into(), value.clone()]);

@@ -18,7 +18,7 @@ use crate::world::Leftovers;
 use crate::world::external::{file::TargetFile, template};
 use crate::world::processes::StartError;
 use crate::{errln, outln, secret};
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args as _, Command};
 use quorate_checkers::final_phase;
@@ -284,10 +284,14 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
     // compare-and-set, for example, would not run the same operations as the others.
     let mut all: Vec<_> = plans.iter().rev().flat_map(|it| it.0.workload_options.clone()).collect();
     all.retain(|(name, value)| value == "0" || FEATURES.split(' ').all(|it| it != name));
-    for (plan, _) in &mut plans {
-        plan.workload_options = all.iter().cloned().chain(plan.workload_options.clone()).collect();
-    }
-    plans.into_iter().map(|(plan, file)| Run::new(plan, file)).collect()
+    // Without keys, a run on a server that is already running would meet old data.
+    all.retain(|(name, value)| name != "keys" || value != "0");
+    let run = |(mut plan, file): (Plan, _)| {
+        plan.workload_options = all.iter().cloned().chain(plan.workload_options).collect();
+        let what = format!("cannot run {} with the workload options of all targets", plan.target);
+        Run::new(plan, file).context(what)
+    };
+    plans.into_iter().map(run).collect()
 }
 
 /// Returns the values of all target options, with their passwords.

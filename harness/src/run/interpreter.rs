@@ -35,7 +35,7 @@ use quorate_checkers::value::Value;
 use quorate_targets::api::Outcome;
 use quorate_workloads::generator::stagger::gap_at_rate;
 use quorate_workloads::generator::{Combine, Context, Generator, Next, after};
-use quorate_workloads::kinds::{is_change, is_idle};
+use quorate_workloads::kinds::{has_changed, is_change};
 use std::time::Duration;
 
 /// The longest wait of the loop, and the interval at which the observer is called.
@@ -369,7 +369,7 @@ impl<'a> Interpreter<'a> {
         let event = self.recorder.record(Event { time, ..event })?;
         self.since_change = match (self.since_change, event.kind) {
             (unchanged, _) if !is_change(&event.f, &event.value) => unchanged,
-            (_, EventType::Ok) if !is_idle(&event.f, &event.value) => SinceChange::Failures(0),
+            (_, EventType::Ok) if has_changed(&event.f, &event.value) => SinceChange::Failures(0),
             (SinceChange::Healing, EventType::Invoke) => SinceChange::Stall,
             (unchanged, _) if self.injecting.is_some() || self.recorder.faults.any() => unchanged,
             // A change that hangs keeps its client from trying many others.

@@ -304,6 +304,10 @@ fn a_service_that_stores_nothing_is_not_valid() {
         let verdict =
             fs::read_to_string(folder.path().join("results/latest/verdict.json")).unwrap();
         assert!(code == Some(2) && verdict.contains(why), "{verdict}");
+        let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let compared = quorate.args(["compare", "results/latest", "--format", "json"]);
+        let compared = compared.current_dir(&folder).output().unwrap().stdout;
+        assert!(String::from_utf8_lossy(&compared).contains(why));
     }
 }
 
@@ -613,6 +617,24 @@ fn compared_targets_cannot_differ_in_a_password() {
         let stderr = String::from_utf8_lossy(&ran.stderr);
         assert_eq!(stderr.contains("has different values"), is_refused, "{stderr}");
     }
+}
+
+#[test]
+fn a_running_server_keeps_its_keys_in_a_comparison() {
+    let folder = tempfile::tempdir().unwrap();
+    let both = "client = 'exec sh client.sh'\npromises.g-counter = 'counter'\n";
+    let own = "start = 'sleep 1000'\nready = 'true'\nworkload_options.keys = 0";
+    let client = ALWAYS_OK.replace("null", "0");
+    for (name, text) in
+        [("a.toml", &*format!("{both}{own}")), ("b.toml", both), ("client.sh", &client)]
+    {
+        fs::write(folder.path().join(name), text).unwrap();
+    }
+    let args = "compare --targets a.toml,b.toml -n 1 -t 100ms --nemesis none --recovery 500ms";
+    let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let ran = quorate.args(args.split(' ')).current_dir(&folder).output().unwrap();
+    let plan = fs::read_to_string(folder.path().join("results/latest/plan.json")).unwrap();
+    assert!(plan.contains("b.toml") && !plan.contains(r#""keys""#), "{plan} {ran:?}");
 }
 
 #[test]

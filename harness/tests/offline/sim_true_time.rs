@@ -95,3 +95,15 @@ fn the_correct_store_with_true_time_has_no_failures() {
     let why = "2 runs tested little; the first one:\n    the target does not guarantee";
     assert!(hunt(&format!("{idle} commit=spanner"), 2).contains(why));
 }
+
+/// Its reads need the follower, and it lacks more entries than heartbeats can carry in time.
+#[test]
+fn a_follower_that_is_far_behind_catches_up_without_a_snapshot() {
+    let line = "sim shards -q -n 3 -r 300 -t 28s --seed 3 --nemesis partition --nemesis-min 25s \
+        --nemesis-interval 500ms --nemesis-aim leader";
+    let options = "commit=spanner groups=1 election-timeout-ms=2500 heartbeat-ms=2000 \
+        snapshot-every=1000000";
+    let options = options.split(' ').flat_map(|option| ["--target-opt", option]);
+    let args: Vec<&str> = line.split(' ').chain(options).collect();
+    expect(&command(tempfile::tempdir().unwrap().path(), &args).output().unwrap(), 0);
+}

@@ -133,14 +133,14 @@ fn a_failed_dequeue_prolongs_the_wait_at_all_nodes() {
     let nodes = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
     let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
     let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut Waits);
-    for left in 1..=76 {
+    for left in 1..=152 {
         let finale = construct("queue", &[], &nodes).finale(recorded(&main).events());
-        let mut queue = FailsOnce { left, slow: None };
-        let events = simulate(&mut finale.recovery(recovery), &setup, &mut queue);
+        let (mut finale, mut queue) = (finale.recovery(recovery), FailsOnce { left, slow: None });
+        let events = simulate(&mut finale, &setup, &mut queue);
         let failed = events.iter().find(|it| it.kind == EventType::Fail).unwrap().time.0;
         let late = events.iter().filter(|it| it.time.0 >= failed + 3_000_000_000);
         let asked: std::collections::BTreeSet<_> = late.map(|it| (&it.node, it.process)).collect();
-        assert_eq!(asked.len(), 4 * 3, "{left}");
+        assert_eq!((asked.len(), finale.unfinished()), (4 * 3, None), "{left}");
     }
 }
 
@@ -231,6 +231,31 @@ fn each_client_is_asked_for_a_missing_message() {
         simulate(&mut workload.finale(recorded(&main).events()), &setup, &mut queue);
         assert_eq!(queue.0, None);
     }
+}
+
+/// A queue whose message is fetched by each empty dequeue, and returns if another client asks next.
+struct Refilled(Option<Process>);
+
+impl System for Refilled {
+    fn latency(&mut self, _: Process, _: &Invocation) -> u64 {
+        1_000_000
+    }
+
+    fn complete(&mut self, client: Process, _: &Invocation) -> Completion {
+        let value = if self.0.replace(client) == Some(client) { 7.into() } else { Value::Null };
+        self.0.take_if(|_| !value.is_null());
+        Completion { kind: EventType::Ok, value, error: None }
+    }
+}
+
+#[test]
+fn a_client_is_asked_for_the_message_that_it_has_just_prefetched() {
+    let setup = Setup::clients(4);
+    let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
+    let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut Waits);
+    let mut finale = construct("queue", &[], &[NodeId(1)]).finale(recorded(&main).events());
+    let events = simulate(&mut finale, &setup, &mut Refilled(None));
+    assert!(events.iter().any(|event| event.value == 7.into()));
 }
 
 #[test]

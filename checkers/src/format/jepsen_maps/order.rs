@@ -52,17 +52,16 @@ fn has_rising_indices(drafts: &[Draft]) -> bool {
 }
 
 /// Returns the positions of the neighbours among the events with an index, where that goes back.
-/// If the first part has only one index, the next begins with the same.
+/// After a part that has only one index, the next begins with the same.
 fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
+    let indices = || recorded_by_clients(drafts).filter_map(|it| it.index);
+    let least = indices().min().filter(|least| indices().any(|it| it > *least));
     let indexed = || (0..drafts.len()).filter(|at| drafts[*at].index.is_some());
-    let mut clients = indexed().map(|at| (at, &drafts[at])).filter(|it| !is_fault(it.1));
-    let second = clients.next().and_then(|(_, first)| {
-        let (at, it) =
-            clients.find(|(_, it)| (it.index, it.process) != (first.index, first.process))?;
-        (it.index == first.index && clients.any(|(_, it)| it.index > first.index)).then_some(at)
-    });
-    let pairs = indexed().zip(indexed().skip(1));
-    pairs.filter(move |(a, b)| drafts[*b].index < drafts[*a].index || Some(*b) == second)
+    indexed().zip(indexed().skip(1)).filter(move |&(a, b)| {
+        let (a, b) = (&drafts[a], &drafts[b]);
+        b.index < a.index
+            || [a.index, b.index] == [least; 2] && a.process != b.process && a.kind != Invoke
+    })
 }
 
 /// Fails if a line is repeated, if the indices go back and a process has one of them twice, or if

@@ -20,6 +20,7 @@ pub(super) fn explain(
 ) -> Anomaly {
     let op = |call: u32| context.op(container.calls[call as usize].op as usize);
     let words = |call: u32| describe(&op(call));
+    let added = |item: &Lifetime| had_ended(&op(first_sign(item)), "ended");
     let item = |call: u32| {
         let item = container.calls[call as usize].item();
         item.map_or_else(|| "nothing".to_owned(), |it| container.items[it as usize].to_string())
@@ -53,15 +54,10 @@ pub(super) fn explain(
                 item(there),
             ),
         ),
-        Contradiction::Order(first, second) => order(
-            &first,
-            &second,
-            &had_ended(&op(first_sign(&first)), "ended"),
-            kind,
-            &words,
-            &item,
-        ),
-        Contradiction::NoBottom(first, last) => no_bottom(&first, &last, container.ranks, &words),
+        Contradiction::Order(one, other) => order(&one, &other, &added(&one), kind, &words, &item),
+        Contradiction::NoBottom(first, last) => {
+            no_bottom(&first, &last, &added(&first), container.ranks, &words)
+        }
         Contradiction::Outranked(taken, greater) => outranked(&taken, &greater, &words, &item),
     };
     // Only a call that found its item shows that a crashed add happened.
@@ -120,7 +116,13 @@ fn order(
 }
 
 /// Between the two items the stack was never empty, but no item can have been at the bottom.
-fn no_bottom(first: &Lifetime, last: &Lifetime, end: u32, words: Text<'_>) -> Violation {
+fn no_bottom(
+    first: &Lifetime,
+    last: &Lifetime,
+    added: &str,
+    end: u32,
+    words: Text<'_>,
+) -> Violation {
     let calls = calls_of(first).chain(calls_of(last)).collect();
     let until = match last.take {
         NONE if last.take_after < end => "a take of unknown outcome may have emptied it".into(),
@@ -128,9 +130,8 @@ fn no_bottom(first: &Lifetime, last: &Lifetime, end: u32, words: Text<'_>) -> Vi
         take => format!("{} began", words(take)),
     };
     let text = format!(
-        "From the end of {} until {until}, the stack was never empty, but no item pushed in that \
-         time can have stayed at its bottom: items were not taken last in, first out.",
-        words(first_sign(first)),
+        "After {added} and until {until}, the stack was never empty, but no item pushed in that \
+         time can have stayed at its bottom: items were not taken last in, first out."
     );
     ("reordered", calls, text)
 }

@@ -5,7 +5,7 @@ use super::versions::{installs, leaves, observes};
 use super::zones::{Conflict, NONE, Zone};
 use crate::final_phase::key_text;
 use crate::history::{EventType, Nanos, OpView};
-use crate::linearizable::describe::{describe, short_duration};
+use crate::linearizable::describe::{describe, had_ended, short_duration};
 use crate::linearizable::key::{KeyContext, Violation};
 use crate::value::Value;
 use crate::verdict::Anomaly;
@@ -215,7 +215,7 @@ impl<'a> Explainer<'a, '_, '_> {
         let since = if before == NONE {
             format!("{value} was the initial value")
         } else {
-            format!("{} had ended before", self.words(before))
+            format!("{} before", self.had(before, "ended"))
         };
         let text = format!(
             "{} failed, although the value was {value} the whole time: {since}, and {} began \
@@ -250,17 +250,17 @@ impl<'a> Explainer<'a, '_, '_> {
 
     /// By its value, `before` must come before `after`, but it began after `after` had ended.
     fn inside(&self, before: u32, after: u32) -> Violation {
-        let (early, late) = (self.words(after), self.words(before));
+        let (early, late) = (self.had(after, "completed"), self.words(before));
         let value = self.subject(before);
         let (kind, text) = if installs(self.action(before)).is_none() {
-            let text = format!(
-                "{late} began after {early} had completed, and by then {value} had been replaced."
-            );
-            ("stale-read", text)
+            (
+                "stale-read",
+                format!("{late} began after {early}, and by then {value} had been replaced."),
+            )
         } else {
             let text = format!(
-                "{early} had completed before {late} began, but it depends on the value {value}, \
-                 which nobody else can have written by then."
+                "{early} before {late} began, but it depends on the value {value}, which \
+                 nobody else can have written by then."
             );
             ("future-read", text)
         };
@@ -293,24 +293,22 @@ impl<'a> Explainer<'a, '_, '_> {
                 (true, _) => "returned a value derived from",
                 (false, _) => "depends on",
             };
-            format!(
-                "{late} {uses} the initial value, although {} had completed before it began.",
-                self.words(new.ends)
-            )
+            let early = self.had(new.ends, "completed");
+            format!("{late} {uses} the initial value, although {early} before it began.")
         } else if new.begins == new.ends && has_one_value(old) && !has_cas {
             format!(
-                "{} began after {} had ended, and ended before {late} began: {value} was the value \
-                 both before and after {other}, although it was not written again.",
+                "{} began after {}, and ended before {late} began: {value} was the value both \
+                 before and after {other}, although it was not written again.",
                 self.words(new.ends),
-                self.words(old.ends),
+                self.had(old.ends, "ended"),
             )
         } else {
             format!(
-                "{} had ended before {} began, and {} had ended before {late} began. So the write \
-                 that led to {value} took effect both before and after the one that led to {other}.",
-                self.words(old.ends),
+                "{} before {} began, and {} before {late} began. So the write that led to {value} \
+                 took effect both before and after the one that led to {other}.",
+                self.had(old.ends, "ended"),
                 self.words(new.begins),
-                self.words(new.ends),
+                self.had(new.ends, "ended"),
             )
         };
         let kind = if stale(old) { "stale-read" } else { "nonlinearizable" };
@@ -326,10 +324,20 @@ impl<'a> Explainer<'a, '_, '_> {
     }
 
     fn words(&self, call: u32) -> String {
-        let op = self.op(call);
-        let found = matches!((op.outcome, self.action(call)), (EventType::Fail, Action::Read(_)));
-        let read = found.then(|| format!("the read of {} by the failed ", self.observed(call)));
-        read.unwrap_or_default() + &describe(&op)
+        self.as_read(call) + &describe(&self.op(call))
+    }
+
+    fn had(&self, call: u32, verb: &str) -> String {
+        self.as_read(call) + &had_ended(&self.op(call), verb)
+    }
+
+    /// Returns the words before a failed operation that counts as a read.
+    fn as_read(&self, call: u32) -> String {
+        let found = self.op(call).outcome == EventType::Fail
+            && matches!(self.action(call), Action::Read(_));
+        found
+            .then(|| format!("the read of {} by the failed ", self.observed(call)))
+            .unwrap_or_default()
     }
 
     /// Returns the value that a call found, or the value that a write wrote.

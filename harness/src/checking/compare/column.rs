@@ -4,7 +4,7 @@ use super::cell::{Cell, Results};
 use super::goodput::Goodput;
 use super::service::Service;
 use super::transactions;
-use crate::checking::run::{invisible_changes, stalled_changes};
+use crate::checking::run::idle_load;
 use crate::checking::{self, Deadline, doubts};
 use crate::report::goodput::work;
 use crate::terminal::summary;
@@ -219,8 +219,7 @@ fn add_doubts(
 ) {
     let silent = || checking::missing_evidence(history).map(str::to_owned);
     let is_run = doubts::is_intact_run(history);
-    let stalled = || invisible_changes(history).or_else(|| stalled_changes(history));
-    let unchanged = || if is_run { stalled() } else { unchecked_change(history) };
+    let unchanged = || if is_run { idle_load(history, true) } else { unchecked_change(history) };
     if let Some(why) = final_phase::unfinished(history).or_else(silent).or_else(unchanged) {
         undecide(cells, models(cells, Valid::True), why);
     }

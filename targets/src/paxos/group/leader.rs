@@ -197,7 +197,8 @@ impl<V: Data> Group<V> {
     pub(super) fn resend(&mut self, to: NodeId, first: Slot, last: Slot) {
         let base = self.base();
         let Role::Leader(leader) = &mut self.role else { return };
-        if first <= base {
+        // With one batch per heartbeat, a follower that is far behind might never catch up.
+        if first <= base || first.plus(2 * RESENT_MAX) <= self.chosen {
             // A follower that returns answers many old heartbeats at once.
             if leader.states_sent.get(&to).is_none_or(|(lacked, _)| *lacked < first) {
                 leader.states_sent.insert(to, (first, self.timing.state_beats()));

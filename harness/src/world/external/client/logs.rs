@@ -42,6 +42,7 @@ pub(super) fn local_answer(request: &api::Request) -> Answer {
 pub(super) fn outcome(request: &Request, answer: Reply, keys: &RunKeys) -> Result<Outcome, String> {
     let Reply { kind, mut fields } = answer;
     let [value, error] = ["value", "error"].map(|name| fields.remove(name).unwrap_or_default());
+    let error = if error.is_null() { "the client gave no reason".into() } else { error };
     let why = || error.as_str().map_or_else(|| error.to_string(), str::to_owned);
     Ok(match kind {
         Kind::Fail => Outcome::Refused(why()),
