@@ -250,7 +250,7 @@ impl FinalPhase {
         // A single failure ends the quiet time of a queue, but does not show that it is down.
         let may_answer = |open: &OpenTask| {
             let is_recent = |since: &Nanos| now < after(*since, self.recovery);
-            open.task.asks_all_clients() && open.answers > 0 && open.failing.values().any(is_recent)
+            open.task.asks_all_clients() && open.answers > 0 && open.failing.values().all(is_recent)
         };
         let silent = |(_, number): &(Nanos, usize)| {
             self.open.get(number).is_none_or(|open| open.quiet.is_none() && !may_answer(open))
@@ -330,11 +330,11 @@ impl Generator for FinalPhase {
         let ended = (event.kind != EventType::Invoke).then(|| self.in_flight.remove(&thread));
         let Some((number, request, client)) = ended.flatten() else { return };
         let asks_all = self.open.get(&number).is_some_and(|open| open.task.asks_all_clients());
-        // A consumer that was replaced may have taken prefetched messages with it.
-        if asks_all && event.process != client {
+        // A consumer that was replaced, or that no task waited for, may have prefetched messages.
+        let was_skipped = !self.working.remove(&thread) && !self.settled.is_empty();
+        if asks_all && (event.process != client || was_skipped) {
             self.wait_anew(event.time);
         }
-        self.working.remove(&thread);
         self.working.extend((event.kind == EventType::Ok).then_some(thread));
         let Some(open) = self.open.get_mut(&number) else { return };
         let (now, progress, mut skipped) = (event.time, open.task.update(event), None);
@@ -354,7 +354,7 @@ impl Generator for FinalPhase {
             // The client has not had its turn yet.
             Progress::Partial if asks_all => {
                 open.asked.remove(&thread);
-                skipped = Some(thread);
+                (skipped, open.answers) = (Some(thread), open.answers.max(1));
                 Duration::ZERO
             }
             Progress::Same | Progress::Partial => {

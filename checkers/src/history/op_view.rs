@@ -35,8 +35,8 @@ impl<'a> OpView<'a> {
 
     /// Returns the process that the file names, even if the operation was moved to another one.
     pub(crate) fn original_process(&self) -> Process {
-        let own = self.invoke.field(super::ORIGINAL_PROCESS).and_then(Value::as_int);
-        own.map_or(self.process(), |it| Process::Client(it.cast_unsigned()))
+        let own = self.invoke.field(super::ORIGINAL_PROCESS);
+        own.and_then(|it| super::fields::process(it).ok()).unwrap_or(self.process())
     }
 
     /// Returns the operation's name.

@@ -265,6 +265,11 @@ fn is_garbage(kind: &str) -> bool {
     matches!(kind, "garbage-read" | "thin-air-read")
 }
 
+/// Checks whether a second write of a value, as by a retry, explains this type of anomaly.
+fn is_repeat(kind: &str) -> bool {
+    matches!(kind, "G1a" | "G1b" | "dirty-update" | "no-order")
+}
+
 /// Returns what to show instead of an effect without a cause, if a reading has another violation.
 pub(super) fn substitute(
     history: &History,

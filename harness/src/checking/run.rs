@@ -100,7 +100,9 @@ fn never_succeeded(history: &History) -> Option<&'static str> {
         let mut ops = load.filter(|op| is_kind(op.f(), op.input()));
         let failures = ops.try_fold(0, |failures, op| match op.output() {
             Some(_) if op.f().as_str() == "read" => finds_nothing(&op).then_some(failures),
-            Some(result) => (is_change(&op) && !has_changed(op.f(), result)).then_some(failures),
+            Some(result) => {
+                (is_change(&op) && !has_changed(op.f(), result)).then_some(failures + 1)
+            }
             None if op.outcome == EventType::Fail => Some(failures + 1),
             // An operation that hangs keeps its client from trying many others.
             None => Some(failures + 2),
@@ -339,7 +341,7 @@ mod tests {
             ("view", "7", "0", false),
             ("view", "7", "8", true),
         ] {
-            let mut events = vec![op(f, failed, Some("fail")); 20];
+            let mut events = vec![op(f, failed, Some("fail")); 20 - usize::from(succeeded == idle)];
             events.extend([op(f, succeeded, Some("ok")), op("write", "1", Some("ok"))]);
             assert_eq!(never_succeeded(&history(&events)).is_none(), is_enough, "{succeeded}");
         }

@@ -288,7 +288,7 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
     all.retain(|(name, value)| name != "keys" || value != "0");
     let run = |(mut plan, file): (Plan, _)| {
         plan.workload_options = all.iter().cloned().chain(plan.workload_options).collect();
-        let what = format!("cannot run {} with the workload options of all targets", plan.target);
+        let what = format!("cannot run {}", plan.target);
         Run::new(plan, file).context(what)
     };
     plans.into_iter().map(run).collect()

@@ -133,12 +133,14 @@ fn a_failed_dequeue_prolongs_the_wait_at_all_nodes() {
     let nodes = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
     let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
     let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut Waits);
-    for left in 1..=152 {
+    for left in 1.. {
         let finale = construct("queue", &[], &nodes).finale(recorded(&main).events());
         let (mut finale, mut queue) = (finale.recovery(recovery), FailsOnce { left, slow: None });
         let events = simulate(&mut finale, &setup, &mut queue);
-        let failed = events.iter().find(|it| it.kind == EventType::Fail).unwrap().time.0;
-        let late = events.iter().filter(|it| it.time.0 >= failed + 3_000_000_000);
+        let Some(failed) = events.iter().find(|it| it.kind == EventType::Fail) else {
+            return assert!(left > 100);
+        };
+        let late = events.iter().filter(|it| it.time.0 >= failed.time.0 + 3_000_000_000);
         let asked: std::collections::BTreeSet<_> = late.map(|it| (&it.node, it.process)).collect();
         assert_eq!((asked.len(), finale.unfinished()), (4 * 3, None), "{left}");
     }

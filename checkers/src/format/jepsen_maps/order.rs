@@ -58,9 +58,8 @@ fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
     let least = indices().min().filter(|least| indices().any(|it| it > *least));
     let indexed = || (0..drafts.len()).filter(|at| drafts[*at].index.is_some());
     indexed().zip(indexed().skip(1)).filter(move |&(a, b)| {
-        let (a, b) = (&drafts[a], &drafts[b]);
-        b.index < a.index
-            || [a.index, b.index] == [least; 2] && a.process != b.process && a.kind != Invoke
+        let (has_ended, a, b) = (drafts[b - 1].kind != Invoke, &drafts[a], &drafts[b]);
+        b.index < a.index || [a.index, b.index] == [least; 2] && a.process != b.process && has_ended
     })
 }
 

@@ -12,7 +12,6 @@ use crate::text;
 use quorate_checkers::ambiguity::{change_of_other_keys, unchecked_change};
 use quorate_checkers::checker::Claims;
 use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, ModelResult, SmallestK};
-use quorate_checkers::final_phase;
 use quorate_checkers::history::History;
 use quorate_checkers::invariants::is_log;
 use quorate_checkers::linearizable::{self, ModelKind, Staleness};
@@ -20,6 +19,7 @@ use quorate_checkers::models::{Boundary, DecidedBy, Family, Model, deduce};
 use quorate_checkers::session;
 use quorate_checkers::transactions::Table;
 use quorate_checkers::verdict::{Anomaly, Valid};
+use quorate_checkers::{final_phase, stats};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::cell::LazyCell;
@@ -219,7 +219,8 @@ fn add_doubts(
 ) {
     let silent = || checking::missing_evidence(history).map(str::to_owned);
     let is_run = doubts::is_intact_run(history);
-    let unchanged = || if is_run { idle_load(history, true) } else { unchecked_change(history) };
+    let idle = || idle_load(history, true).or_else(|| stats::check(history).why);
+    let unchanged = || if is_run { idle() } else { unchecked_change(history) };
     if let Some(why) = final_phase::unfinished(history).or_else(silent).or_else(unchanged) {
         undecide(cells, models(cells, Valid::True), why);
     }

@@ -1,6 +1,6 @@
 //! Finds out whether operations or arguments that a history lacks may explain its violations.
 
-use super::{UNCAUSED, has_appends, is_garbage, lacks_steps};
+use super::{UNCAUSED, has_appends, is_garbage, is_repeat, lacks_steps};
 use quorate_checkers::ambiguity::accesses;
 use quorate_checkers::final_phase::{self, FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::slice;
 
-const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens or sums \
-                       instead of their arguments. Check the whole history";
+const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens, sums or \
+                       statuses instead of their arguments. Check the whole history";
 const STATUSES: &str = "An operation lacks its invocation, and its result may be a status or the \
                         contents, not the added item. Check the whole history, with invocations";
 const EXCERPT: &str = "The history is an excerpt, and may show effects of operations that it does \
@@ -50,11 +50,8 @@ pub(in crate::checking) fn of_excerpt(
     let needs_write = found.iter().any(|kind| is_garbage(kind)) && certain.iter().all(is_same);
     // A delete leaves no value that would show it.
     let has_rows = LazyCell::new(|| Workload::guess(history) == Ok(Workload::ClosedPredicate));
-    // The transaction may also have written a value again, as a retry does.
-    let is_repeat =
-        |kind: &String| matches!(kind.as_str(), "G1a" | "G1b" | "dirty-update" | "no-order");
-    let may_repeat =
-        found.iter().any(is_repeat) && certain.iter().all(|it| is_repeat(it) || is_same(it));
+    let may_repeat = found.iter().any(|it| is_repeat(it))
+        && certain.iter().all(|it| is_repeat(it) || is_same(it));
     let may_explain =
         |op: OpView<'_>| needs_write || op.outcome != EventType::Fail && (may_repeat || *has_rows);
     if let Some(op) = history.ops().find(|op| lacks_steps(*op) && may_explain(*op)) {
@@ -71,7 +68,12 @@ pub(in crate::checking) fn of_excerpt(
     let has_tokens = objects.contains(&ModelKind::OwnedLock)
         && (history.ops().any(has_token)
             || granted.all(|op| op.lacks_invocation() && op.input().is_number()));
-    if (counts || has_tokens) && history.ops().any(lacks_amount) {
+    // If no `acquire` names a holder, the number in the result of a `release` is a status.
+    let is_status =
+        |op: OpView<'_>| op.verb() == "release" && op.lacks_invocation() && op.input().is_number();
+    let has_statuses = history.ops().any(is_status)
+        && history.ops().all(|op| op.verb() != "acquire" || op.input().is_null());
+    if has_statuses || (counts || has_tokens) && history.ops().any(lacks_amount) {
         return Some(AMOUNTS.to_owned());
     }
     if may_lack_item(history) || may_lack_value(history) {

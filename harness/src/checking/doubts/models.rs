@@ -1,8 +1,8 @@
 //! Withdraws the claim that a history violates a model if only doubtful anomalies support it.
 
-use super::{UNCAUSED, is_excerpt, is_garbage, lacks_steps, readings};
+use super::{UNCAUSED, is_excerpt, is_garbage, is_repeat, lacks_steps, readings};
 use quorate_checkers::checker::Claims;
-use quorate_checkers::history::History;
+use quorate_checkers::history::{EventType, History};
 use quorate_checkers::models::{Boundary, Family, Model};
 use quorate_checkers::transactions::AnomalyKind;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -38,9 +38,12 @@ pub(super) fn forget_boundaries(verdict: &mut Verdict, all: bool) {
 /// Marks the anomalies that a missing operation or step may have caused. Beside others, they rule
 /// out no model. Returns whether there are any.
 pub(super) fn excuse_missing_causes(history: &History, verdict: &mut Verdict) -> bool {
+    let may_repeat = history.ops().any(|op| lacks_steps(op) && op.outcome != EventType::Fail);
     let (lacks_causes, lacks_steps) = (is_excerpt(history), history.ops().any(lacks_steps));
     let is_excused = |it: &Anomaly| {
-        lacks_causes && UNCAUSED.contains(&it.kind.as_str()) || lacks_steps && is_garbage(&it.kind)
+        lacks_causes && UNCAUSED.contains(&it.kind.as_str())
+            || lacks_steps && is_garbage(&it.kind)
+            || may_repeat && is_repeat(&it.kind)
     };
     verdict.anomalies.iter_mut().for_each(|it| it.evidence.doubted |= is_excused(it));
     let (excused, others): (Vec<_>, Vec<_>) =
