@@ -115,10 +115,10 @@ impl Run {
         let check = object.filter(|_| self.plan.fail_fast || !quiet).map(start);
         let mut recorder = Recorder::create(folder.join(file::HISTORY), check)?;
         let logs = (!self.plan.is_simulated()).then(|| LogLimit::start(&folder)).transpose()?;
-        let Remains { messages, sent, links, trace, leftovers } =
+        let Remains { messages, sent, links, trace, mut leftovers } =
             self.record(&folder, &mut recorder, &mut progress)?;
-        // Masks the passwords in the logs, before the report quotes them.
-        drop(logs);
+        // The report quotes the logs.
+        leftovers.logs = logs.inspect(LogLimit::mask);
         let history = recorder.finish()?;
         progress.finish();
 

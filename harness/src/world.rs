@@ -182,8 +182,10 @@ pub struct Remains {
 #[derive(Default)]
 pub struct Leftovers {
     /// Deletes the keys. Dropped first, because the others may be needed for that.
-    _keys: Option<AtExit>,
-    _deployment: Option<Deployment>,
+    keys: Option<AtExit>,
+    deployment: Option<Deployment>,
+    /// Dropped last, because `cleanup` may stop processes that still write to their logs.
+    pub(crate) logs: Option<cluster::logs::LogLimit>,
 }
 
 /// Opens the world of a run: starts its nodes, with their files in `folder`, and its clients.

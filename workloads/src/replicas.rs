@@ -134,9 +134,10 @@ impl Task for Converge {
         let answer = (event.kind == EventType::Ok).then(|| plain(value));
         let is_new = answer.clone().is_some_and(|answer| self.seen[self.turn].insert(answer));
         let before = &self.answers[(self.turn + self.nodes.len() - 1) % self.nodes.len()];
-        let is_sound = answer == *before && self.acknowledged.is_in(value);
         let passed = event.time.0 - self.began.get_or_insert(event.time).0;
         let is_in = |it: &Option<Value>| it.as_ref().map(|it| self.acknowledged.is_in(it));
+        let is_sound =
+            is_in(&answer) == Some(true) && (answer == *before || is_in(before) == Some(false));
         if is_in(&answer) == Some(false) && is_in(&self.kept[self.turn]) == Some(true) {
             self.unsettled = passed;
         }

@@ -16,7 +16,8 @@ const STATUSES_MAX: usize = 3;
 fn reopen(events: &mut [Event], op: &OpView<'_>, unused: Process) {
     let (Process::Client(own), Some(end)) = (op.process(), op.end()) else { return };
     let (invoke, own) = (&mut events[op.invoke.index.0 as usize], Value::integer(own.into()));
-    let fields = invoke.extra.take().into_iter().flatten().chain([(ORIGINAL_PROCESS.into(), own)]);
+    let own = op.invoke.field(ORIGINAL_PROCESS).is_none().then(|| (ORIGINAL_PROCESS.into(), own));
+    let fields = invoke.extra.take().into_iter().flatten().chain(own);
     (invoke.process, invoke.extra) = (unused, Some(fields.collect()));
     let end = &mut events[end.0 as usize];
     (end.process, end.kind) = (unused, EventType::Info);

@@ -181,7 +181,7 @@ pub(super) fn doubt(
         verdict.anomalies.sort_by_cached_key(is_unrelated);
         withdraw(verdict, &certain, &why);
     }
-    let has_excused = models::excuse_missing_causes(history, verdict);
+    let has_excused = models::excuse_missing_causes(history, claims, verdict);
     let doubted = verdict.anomalies.iter().filter(|anomaly| anomaly.evidence.doubted);
     let doubted: BTreeSet<_> = doubted.map(|anomaly| anomaly.kind.clone()).collect();
     verdict.anomalies.sort_by_key(|anomaly| anomaly.evidence.doubted);

@@ -372,13 +372,15 @@ fn carry_out(args: &Args, run: Run, name: Option<&str>) -> Result<(FinishedRun, 
     // Recorded clients are idle wherever they waited for the first target, which hides anomalies.
     let may_hide = name.is_some() && done.verdict.valid != Valid::False;
     if done.plan.script.is_some() && (is_untested || may_hide) {
-        let severity = |FinishedRun { verdict, .. }: &FinishedRun, model: Valid| {
-            (verdict.valid == Valid::False, model == Valid::False, verdict.valid == Valid::Unknown)
-        };
+        let violations =
+            |run: &FinishedRun, model| [run.verdict.valid, model].map(|it| it == Valid::False);
         let own =
             Run::new(Plan { script: None, command: String::new(), ..done.plan.clone() }, file)?;
         let (next, shown, model) = carry_out(args, own, name)?;
-        if is_untested || severity(&next, model) > severity(&done, consistent) {
+        let is_open = [&done, &next].iter().any(|run| run.verdict.valid == Valid::Unknown);
+        if is_untested
+            || (violations(&next, model), is_open) > (violations(&done, consistent), false)
+        {
             return Ok((next, shown, model));
         }
     }

@@ -187,7 +187,9 @@ impl<'a> Interpreter<'a> {
         self.note(LOAD_CONTINUED, Value::Null)?;
         self.await_nodes(load)?;
         self.clients.replaces_refused = self.run.plan.external.is_some();
-        let deadline = after(self.world.now(), self.run.plan.limits.recovery);
+        // All clients may first wait in vain on connections that a fault has left dead.
+        let timeout = self.run.subject.file().map_or_default(|file| file.timeout);
+        let deadline = after(self.world.now(), self.run.plan.limits.recovery + timeout);
         while self.is_stalled() && self.world.now() < deadline {
             self.interpret(load, &[], TICK)?;
         }

@@ -15,7 +15,7 @@ use crate::world::injector::unproved;
 use crate::world::processes::{NodeKind, Processes, StartError};
 use crate::world::remote::{Faults, Fleet};
 use crate::world::statuses::{self, StatusSource};
-use crate::world::{Answer, Leftovers, Operation, WorldEvent};
+use crate::world::{Answer, Operation, WorldEvent};
 use futures_util::future::try_join_all;
 use quorate_checkers::history::EventType;
 use quorate_checkers::value::Value;
@@ -95,7 +95,7 @@ pub(super) fn start(
     let served = Arc::new(AtomicBool::new(false));
     let delete = keys.clone().map(|keys| delete_at_exit(deployment, keys, &served));
     let mut world = Processes::new(deployment.epoch())?;
-    world.leftovers = Leftovers { _keys: delete, _deployment: Some(deployment.clone()) };
+    (world.leftovers.keys, world.leftovers.deployment) = (delete, Some(deployment.clone()));
     world.nodes = NodeKind::External(deployment.clone());
     world.links = deployment.links().cloned();
     let (exits, mut exit_events) = mpsc::unbounded_channel();

@@ -573,7 +573,8 @@ fn passwords_that_nodes_and_clients_print_are_masked() {
     let client = r#"read -r first; echo '{"type":"ok","value":null}'; echo "$PASSWORD" >&2
         read -r second; echo '{"type":"fail","error":["login",{"with":"'$PASSWORD'"}]}'
         read -r third; echo "$PASSWORD"; exit"#;
-    let lines = "setup = 'echo {token}'\ncleanup = 'echo {token}; false'\nrecovery = 0.1
+    let lines = "setup = 'echo {token}'\nrecovery = 0.1
+        cleanup = 'echo {token} | tee -a results/latest/clients.log; false'
         start = 'echo {token}; exec sleep 999'\noptions = { token = 'none' }";
     let client = format!("PASSWORD=s3cret; {client}");
     let (folder, _, stderr) =

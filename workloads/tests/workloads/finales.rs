@@ -316,6 +316,24 @@ fn replicas_are_read_until_they_have_converged() {
     }
 }
 
+/// It may have caught up while the others were read.
+#[test]
+fn the_last_read_goes_to_the_replica_that_is_behind() {
+    for seconds in 3..9 {
+        let mut set = Answers(|sent: &Invocation| {
+            let elements = if sent.node == Some(NodeId(1)) { vec![] } else { vec![7.into()] };
+            Some(if sent.f.as_str() == "add" { 7.into() } else { Value::list(elements) })
+        });
+        let (mut add, setup) = (Some(Invocation::new("add").key("s").value(7)), Setup::clients(2));
+        let main = simulate(&mut from_fn(move |_, _| add.take()), &setup, &mut set);
+        let finale =
+            construct("set", &[], &[NodeId(1), NodeId(2)]).finale(recorded(&main).events());
+        let recovery = std::time::Duration::from_secs(seconds);
+        let events = simulate(&mut finale.recovery(recovery), &setup, &mut set);
+        assert_eq!(events.last().unwrap().value, Value::list(vec![]), "{seconds}");
+    }
+}
+
 #[test]
 fn the_reads_of_a_replica_that_keeps_forgetting_do_not_end_on_a_lucky_one() {
     let mut reads = 0;

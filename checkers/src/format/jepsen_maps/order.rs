@@ -54,7 +54,8 @@ fn has_rising_indices(drafts: &[Draft]) -> bool {
 /// Returns the positions of the neighbours among the events with an index, where that goes back.
 /// After a part that has only one index, the next begins with the same.
 fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
-    let indices = || recorded_by_clients(drafts).filter_map(|it| it.index);
+    let indices =
+        || recorded_by_clients(drafts).filter_map(|it| it.index.filter(|_| !is_timeout(it)));
     let least = indices().min().filter(|least| indices().any(|it| it > *least));
     let indexed = || (0..drafts.len()).filter(|at| drafts[*at].index.is_some());
     indexed().zip(indexed().skip(1)).filter(move |&(a, b)| {
@@ -396,7 +397,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
     marks.iter().filter(|at| Some(**at) < clients).for_each(|at| drafts[*at].f = UNTIMED.into());
     if drafts.is_sorted_by_key(|draft| draft.time) {
         // Only the indices can show that a part begins at the time at which another ends.
-        return seams(drafts).map(|(a, b)| (&drafts[a], &drafts[b])).any(|(a, b)| {
+        return seams(drafts).map(|(_, at)| (&drafts[at - 1], &drafts[at])).any(|(a, b)| {
             (a.process != b.process || is_fault(a)) && a.time.is_some() && a.time == b.time
         });
     }

@@ -1,7 +1,7 @@
 //! Withdraws the claim that a history violates a model if only doubtful anomalies support it.
 
 use super::{UNCAUSED, is_excerpt, is_garbage, is_repeat, lacks_steps, readings};
-use quorate_checkers::checker::Claims;
+use quorate_checkers::checker::{Claims, ISOLATION};
 use quorate_checkers::history::{EventType, History};
 use quorate_checkers::models::{Boundary, Family, Model};
 use quorate_checkers::transactions::AnomalyKind;
@@ -37,7 +37,11 @@ pub(super) fn forget_boundaries(verdict: &mut Verdict, all: bool) {
 
 /// Marks the anomalies that a missing operation or step may have caused. Beside others, they rule
 /// out no model. Returns whether there are any.
-pub(super) fn excuse_missing_causes(history: &History, verdict: &mut Verdict) -> bool {
+pub(super) fn excuse_missing_causes(
+    history: &History,
+    claims: &Claims,
+    verdict: &mut Verdict,
+) -> bool {
     let may_repeat = history.ops().any(|op| lacks_steps(op) && op.outcome != EventType::Fail);
     let (lacks_causes, lacks_steps) = (is_excerpt(history), history.ops().any(lacks_steps));
     let is_excused = |it: &Anomaly| {
@@ -50,9 +54,11 @@ pub(super) fn excuse_missing_causes(history: &History, verdict: &mut Verdict) ->
         verdict.anomalies.iter().partition(|it| is_excused(it));
     for model in Family::Transactions.models().filter(|_| !others.is_empty()) {
         let rules_out = |it: &&Anomaly| violates(&it.kind, model);
+        // The checker of named levels has its own types, and reports only what they forbid.
+        let is_named = claims.isolation.iter().all(|level| model.implies(*level));
         if let Some(valid) = verdict.models.get_mut(model.name())
             && excused.iter().any(rules_out)
-            && !others.iter().any(rules_out)
+            && !others.iter().any(|it| rules_out(it) || is_named && it.checker == ISOLATION.name)
         {
             *valid = Valid::Unknown;
         }

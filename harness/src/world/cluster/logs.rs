@@ -72,7 +72,7 @@ pub(crate) struct LogLimit {
 
 impl Drop for LogLimit {
     fn drop(&mut self) {
-        of_run(&self.run).for_each(|log| mask(&log));
+        self.mask();
     }
 }
 
@@ -103,6 +103,11 @@ impl LogLimit {
             }
         })?;
         Ok(LogLimit { run: run.to_path_buf(), _stop: stop })
+    }
+
+    /// Masks the passwords that are in the logs so far.
+    pub(crate) fn mask(&self) {
+        of_run(&self.run).for_each(|log| mask(&log));
     }
 }
 

@@ -108,8 +108,10 @@ impl<V: Data> Group<V> {
     fn count_promises(&mut self) {
         let quorum = self.config.members.len() + 1 - self.accept_quorum;
         let Role::Candidate(candidate) = &mut self.role else { return };
-        if candidate.promises.len() + 1 < quorum || !self.acceptor.promise(candidate.ballot) {
+        if candidate.promises.len() + 1 < quorum {
             return;
+        } else if !self.acceptor.promise(candidate.ballot) {
+            return self.on_refuse(self.acceptor.promised());
         }
         self.out.push(Action::Persist(GroupRecord::Promised(candidate.ballot)));
         for (slot, proposal) in self.acceptor.accepted_from(self.chosen.next()) {

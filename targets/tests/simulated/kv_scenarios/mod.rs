@@ -93,6 +93,7 @@ scenarios! {
     paxos_scenarios, PaxosKv, "paxos_":
     takeover,
     log_gap,
+    ballot_below_own_promise,
     returning_node,
     quorums,
     frequent_heartbeats,
