@@ -47,7 +47,6 @@ use crate::transactions::serial;
 use crate::transactions::sources::{self, Criterion};
 use crate::transactions::weak::Conclusion;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
-use cycle::Labelled;
 use demand::Demand;
 use sessions::Sessions;
 use std::cell::LazyCell;
@@ -188,7 +187,7 @@ fn violations(
     guarantee: Model,
 ) -> (Vec<Vec<Demand>>, usize) {
     let edges = (0..).zip(demands).filter(|(_, it)| guarantee == ALL_FOUR || it.is_of(guarantee));
-    let edges = edges.map(|(number, it)| (it.older, Labelled(it.newer, number))).collect();
+    let edges = edges.map(|(number, it)| (it.older, (it.newer, number))).collect();
     let join = |cycle: Vec<u32>| {
         let cycle: Vec<_> = cycle.iter().map(|number| &demands[*number as usize]).collect();
         demand::join_horizons(sessions, &cycle)

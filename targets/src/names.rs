@@ -76,16 +76,21 @@ impl fmt::Display for UnknownName {
 mod tests {
     use super::*;
 
+    /// A suggestion may differ by a third of its letters; two swapped letters count as one edit.
     #[test]
     fn only_similar_names_are_suggested() {
         let nearest = |typed: &str| {
-            let unknown = UnknownName::new("fault", typed, ["partition", "kill", "pause"]);
+            let unknown =
+                UnknownName::new("fault", typed, ["partition", "kill", "pause", "sessions"]);
             unknown.nearest().map(str::to_owned)
         };
         assert_eq!(nearest("partitoin").as_deref(), Some("partition"));
         assert_eq!(nearest("KILLS").as_deref(), Some("kill"));
         assert_eq!(nearest("pose").as_deref(), Some("pause"));
-        assert_eq!(nearest("earthquake"), None);
+        for typed in ["session", "sessoins", "Sesions", "essio"] {
+            assert_eq!(nearest(typed).as_deref(), Some("sessions"), "{typed}");
+        }
+        assert_eq!(["earthquake", "sess", "snapshots"].map(nearest), [None, None, None]);
         let text = UnknownName::new("target", "raft", ["raft-kv"]).to_string();
         assert_eq!(text, "unknown target `raft`; did you mean `raft-kv`? Available: raft-kv");
         let text = UnknownName::new("bug", "fast", ["slow"]).owned_by("raft-kv").to_string();

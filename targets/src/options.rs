@@ -91,21 +91,4 @@ mod tests {
         assert!(unknown.contains("did you mean `heartbeat-ms`?"), "{unknown}");
         assert!(unknown.contains("snapshot-every"), "{unknown}");
     }
-
-    /// A suggestion may differ by a third of its letters; two swapped letters count as one edit.
-    #[test]
-    fn only_similar_options_are_suggested() {
-        let is_suggested = |typed: &str| {
-            let given = BTreeMap::from([(typed.to_owned(), "1".to_owned())]);
-            let mut reader = Reader::new(&given);
-            reader.positive("sessions", 4096);
-            reader.finish().unwrap_err().contains("did you mean `sessions`?")
-        };
-        for typed in ["session", "sessoins", "Sesions", "essio"] {
-            assert!(is_suggested(typed), "{typed}");
-        }
-        for typed in ["sess", "snapshots"] {
-            assert!(!is_suggested(typed), "{typed}");
-        }
-    }
 }

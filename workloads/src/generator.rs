@@ -23,7 +23,6 @@
 //! # let _ = load;
 //! ```
 
-pub mod independent;
 pub mod opening;
 pub mod source;
 pub mod stagger;

@@ -2,10 +2,14 @@
 //! is a register.
 //!
 //! Every written value is unique in the run, so each read identifies the write that it saw. That
-//! makes checking cheap and verdicts easy to explain. Each key is used for a limited number of
-//! operations and crashes (see [`independent`](crate::generator::independent)). After the faults
-//! are healed, every key is read on every node, which finds all acknowledged writes that were
-//! lost.
+//! makes checking cheap and verdicts easy to explain. After the faults are healed, every key is
+//! read on every node, which finds all acknowledged writes that were lost.
+//!
+//! The cost of checking grows faster than linearly with the number of operations per key, and
+//! each crashed operation stays concurrent with all later ones. So a key is used for a limited
+//! number of operations and crashes, and then replaced by a new one. A few keys are in use at any
+//! time. Unlike in Jepsen, keys do not have their own threads: any thread may use any key, so
+//! every node receives requests for every key.
 //!
 //! A cas that expects a random value would nearly always fail and show little. So the generator
 //! remembers the latest values of the key and mostly expects the newest one. Sometimes it expects
@@ -16,21 +20,18 @@
 //! returns. (Jepsen also reserves threads for reads in `linearizable-register`.)
 
 use crate::finale::FinalPhase;
-use crate::generator::independent::{KeyBounds, independent};
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
 use crate::kv;
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::workload::{Constructed, of_phases};
-use quorate_checkers::history::Event;
+use quorate_checkers::history::{Event, EventType};
 use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::VecDeque;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
 
 const KEYS: OptionSpec = OptionSpec::new("keys", "5", "keys in use at once");
 const OPS_PER_KEY: OptionSpec = OptionSpec::new(
@@ -62,91 +63,131 @@ const RECENT_MAX: usize = 5;
 /// Of ten cas operations, this many expect the newest known value, the others any of the latest.
 const NEWEST_OF_TEN: u32 = 8;
 
-/// The operations of each thread.
-#[derive(Clone, Copy, Debug)]
-struct Roles {
+/// Creates the workload for these nodes. If it `guesses`, a cas may expect 0 in an unwritten key.
+pub(crate) fn new(options: &Options, seed: Seed, nodes: &[NodeId], guesses: bool) -> Constructed {
+    let (count, seed) = (options.number(&KEYS, 1, 10_000)?, seed.fork("main"));
+    let load = Load {
+        operations_per_key: options.number(&OPS_PER_KEY, 0, u64::MAX)?,
+        crashes_per_key: options.number(&CRASHES_PER_KEY, 0, u64::MAX)?,
+        readers: match options.text(&READERS) {
+            "n" => nodes.len(),
+            _ => options.number(&READERS, 0, 100_000)? as usize,
+        },
+        weights: [options.weight(&READ)?, options.weight(&WRITE)?, options.weight(&CAS)?],
+        guesses,
+        names: ["read", "write", "cas"].map(Name::from),
+        seed,
+        rng: seed.stream("independent"),
+        keys: (0..count).map(|number| Key::new(number, seed, guesses)).collect(),
+        fresh: count,
+        chosen: 0,
+        written: 0,
+    };
+    if load.weights == [0; 3] {
+        return Err(OptionError("the weights `read`, `write` and `cas` are all 0".into()));
+    }
+    Ok(of_phases(nodes, move || load.clone().boxed(), FinalPhase::reads))
+}
+
+/// The generator of the main phase, which never ends. Each operation uses a random key.
+#[derive(Clone)]
+struct Load {
+    /// The number of operations after which a key is replaced; 0 means unlimited.
+    operations_per_key: u64,
+    /// The number of crashed (`info`) operations after which a key is replaced; 0 means
+    /// unlimited. Operations that are in flight at that time may still crash.
+    crashes_per_key: u64,
     /// The number of threads that only read: the first ones, but at most half of all.
     readers: usize,
     /// The relative frequencies of read, write and cas on the other threads.
     weights: [u32; 3],
-}
-
-/// Creates the workload for these nodes. If it `guesses`, a cas may expect 0 in an unwritten key.
-pub(crate) fn new(options: &Options, seed: Seed, nodes: &[NodeId], guesses: bool) -> Constructed {
-    let bounds = KeyBounds {
-        keys_at_once: options.number(&KEYS, 1, 10_000)? as usize,
-        operations_per_key: options.number(&OPS_PER_KEY, 0, u64::MAX)?,
-        crashes_per_key: options.number(&CRASHES_PER_KEY, 0, u64::MAX)?,
-    };
-    let readers = match options.text(&READERS) {
-        "n" => nodes.len(),
-        _ => options.number(&READERS, 0, 100_000)? as usize,
-    };
-    let weights = [options.weight(&READ)?, options.weight(&WRITE)?, options.weight(&CAS)?];
-    if weights == [0; 3] {
-        return Err(OptionError("the weights `read`, `write` and `cas` are all 0".into()));
-    }
-    let roles = Roles { readers, weights };
-    Ok(of_phases(nodes, move || load(bounds, roles, guesses, seed.fork("main")), FinalPhase::reads))
-}
-
-/// Returns the generator of the main phase.
-fn load(bounds: KeyBounds, roles: Roles, guesses: bool, seed: Seed) -> Box<dyn Generator> {
-    let (mut keys, written) = (0_u64, Arc::default());
-    let fresh_key = move || {
-        let name = format!("k{keys}");
-        keys += 1;
-        let (rng, written) = (seed.stream(&name), Arc::clone(&written));
-        let (turn, recent) = (RoundRobin::default(), guesses.then_some(0).into_iter().collect());
-        let names = ["read", "write", "cas"].map(Name::from);
-        (Value::str(name), KeyLoad { roles, rng, turn, names, written, recent })
-    };
-    independent(bounds, seed, fresh_key).boxed()
-}
-
-/// The generator of one key, which never ends. Its owner adds the key to the operations.
-struct KeyLoad {
-    roles: Roles,
-    rng: ChaCha8Rng,
-    turn: RoundRobin,
+    guesses: bool,
     /// The names of read, write and cas, which all operations share.
     names: [Name; 3],
+    seed: Seed,
+    rng: ChaCha8Rng,
+    keys: Vec<Key>,
+    /// The number of the next new key.
+    fresh: u64,
+    /// The index of the key of the next operation, chosen in advance.
+    chosen: usize,
     /// The last value that was written to any key.
-    written: Arc<AtomicI64>,
-    /// The latest known values of the key, newest first.
-    recent: VecDeque<i64>,
+    written: i64,
 }
 
-impl Generator for KeyLoad {
+/// A key in use.
+#[derive(Clone)]
+struct Key {
+    name: Value,
+    rng: ChaCha8Rng,
+    turn: RoundRobin,
+    /// The latest known values of the key, newest first.
+    recent: VecDeque<i64>,
+    operations: u64,
+    crashes: u64,
+}
+
+impl Generator for Load {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
-        let readers = self.roles.readers.min(context.threads.len() / 2);
-        let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
-        Next::Op { thread, invocation: self.draw(thread < readers) }
+        let key = &mut self.keys[self.chosen];
+        let Some(thread) = key.turn.take(allowed) else { return Next::Pending(None) };
+        key.operations += 1;
+        let name = key.name.clone();
+        let invocation = self.draw(thread < self.readers.min(context.threads.len() / 2)).key(name);
+        self.replace_if_spent(self.chosen);
+        self.chosen = self.rng.random_range(0..self.keys.len());
+        Next::Op { thread, invocation }
     }
 
     fn update(&mut self, _: &Context<'_>, _: usize, event: &Event) {
+        let is_used = |key: &Key| event.key.as_ref() == Some(&key.name);
+        let Some(index) = self.keys.iter().position(is_used) else { return };
+        let key = &mut self.keys[index];
         // Reads, writes and even a failed cas show a value that the key had.
-        let Some(value) = kv::shown(event).and_then(Value::as_int) else { return };
-        self.recent.retain(|known| *known != value);
-        self.recent.push_front(value);
-        self.recent.truncate(RECENT_MAX);
+        if let Some(value) = kv::shown(event).and_then(Value::as_int) {
+            key.recent.retain(|known| *known != value);
+            key.recent.push_front(value);
+            key.recent.truncate(RECENT_MAX);
+        } else if event.kind == EventType::Info {
+            key.crashes += 1;
+            self.replace_if_spent(index);
+        }
     }
 }
 
-impl KeyLoad {
-    /// Returns the next operation. Threads that only read have `reader` set.
+impl Load {
+    /// Returns the next operation on the chosen key. Threads that only read have `reader` set.
     fn draw(&mut self, reader: bool) -> Invocation {
-        let [read, write, cas] = self.roles.weights;
-        let drawn = self.rng.random_range(0..read + write + cas);
+        let (key, [read, write, cas]) = (&mut self.keys[self.chosen], self.weights);
+        let drawn = key.rng.random_range(0..read + write + cas);
         if reader || drawn < read {
             return Invocation::new(self.names[0].clone());
         }
-        let new = Value::Int(self.written.fetch_add(1, Ordering::Relaxed) + 1);
+        self.written += 1;
+        let new = Value::Int(self.written);
         // If no value is known, write instead of a cas.
-        match (self.expected().filter(|_| drawn >= read + write), &self.names) {
+        match (key.expected().filter(|_| drawn >= read + write), &self.names) {
             (Some(old), [.., cas]) => Invocation::new(cas.clone()).value(vec![old.into(), new]),
             (None, [_, write, _]) => Invocation::new(write.clone()).value(new),
         }
+    }
+
+    fn replace_if_spent(&mut self, index: usize) {
+        let Key { operations, crashes, .. } = self.keys[index];
+        let reached = |count: u64, bound: u64| bound > 0 && count >= bound;
+        if reached(operations, self.operations_per_key) || reached(crashes, self.crashes_per_key) {
+            self.keys[index] = Key::new(self.fresh, self.seed, self.guesses);
+            self.fresh += 1;
+        }
+    }
+}
+
+impl Key {
+    fn new(number: u64, seed: Seed, guesses: bool) -> Key {
+        let name = format!("k{number}");
+        let (rng, turn) = (seed.stream(&name), RoundRobin::default());
+        let recent = guesses.then_some(0).into_iter().collect();
+        Key { name: Value::str(name), rng, turn, recent, operations: 0, crashes: 0 }
     }
 
     /// Returns the value that a cas expects; `None` if no value is known.

@@ -226,7 +226,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         {
             return violated(Model::Sequential, broken.violations, weaker);
         }
-        let mut found = sequential::check(registers, &self.options);
+        let mut found = sequential::search(registers, &self.options, sequential::STEPS_MAX);
         if found.anomalies.is_empty() {
             return self.no_violation(Model::Sequential, found.undecided);
         }

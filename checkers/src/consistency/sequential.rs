@@ -14,18 +14,14 @@ use crate::verdict::Anomaly;
 use std::collections::BTreeSet;
 
 /// The maximum number of steps of the search for an order.
-const STEPS_MAX: u64 = 20_000_000;
+pub(super) const STEPS_MAX: u64 = 20_000_000;
 /// The maximum number of steps for each remaining part of a history.
 const STEPS_PER_PART: u64 = 100_000;
 /// No further part is checked once this many operations were checked in total.
 const OPERATIONS_MAX: usize = 4_000_000;
 
 /// Searches for an order of all operations.
-pub(super) fn check(registers: &ReadsFrom<'_>, options: &Options<'_>) -> Conclusion {
-    search(registers, options, STEPS_MAX)
-}
-
-fn search(registers: &ReadsFrom<'_>, options: &Options<'_>, steps: u64) -> Conclusion {
+pub(super) fn search(registers: &ReadsFrom<'_>, options: &Options<'_>, steps: u64) -> Conclusion {
     let options = serial::Options { steps: options.steps.min(steps), stop: options.stop };
     serial::check(registers, Goal::SessionSerializable, &options)
 }

@@ -9,6 +9,7 @@
 mod number;
 mod text;
 
+use crate::history::ReadErrorKind;
 use crate::value::{List, Value, first_duplicate};
 use std::borrow::Cow;
 
@@ -39,6 +40,22 @@ pub(crate) enum Problem {
     Broken(&'static str),
     /// An object contains this key twice.
     Duplicate(String),
+}
+
+/// Converts an error in the value of `field`, if that is known. `end` describes an early end of the
+/// text. Without it, that means a torn line.
+pub(crate) fn fault(error: JsonError, field: Option<&str>, end: Option<&str>) -> ReadErrorKind {
+    let (column, named) = (error.at + 1, field.map(str::to_string));
+    let problem = match (error.problem, end) {
+        (Problem::End, None) => return ReadErrorKind::Torn { column, field: named },
+        (Problem::End, Some(what)) | (Problem::Broken(what), _) => what.to_owned(),
+        (Problem::Expected(what), _) => format!("expected {what}"),
+        (Problem::Duplicate(key), _) => {
+            let parent = field.map_or_default(|field| format!("{field}."));
+            return ReadErrorKind::Duplicate { field: format!("{parent}{key}") };
+        }
+    };
+    ReadErrorKind::Syntax { column, field: named, problem }
 }
 
 /// A position in a text that advances.

@@ -3,7 +3,7 @@
 
 use super::edn::{self, write_keyword, write_value};
 use super::jepsen_maps::{self, Draft, Notes, TUPLES};
-use super::json::{self, Problem};
+use super::json::{self, JsonError};
 use super::{Format, Options, ParseResult, syntax};
 use crate::history::{EventView, History, Names, ParsedHistory, Process, ReadErrorKind};
 use crate::value::{Value, write_json as write_json_value, write_string};
@@ -72,30 +72,21 @@ fn edn_maps(scanner: &mut edn::Scanner<'_>, reading: &mut Reading) -> ParseResul
 }
 
 fn json_maps(scanner: &mut json::Scanner<'_>, reading: &mut Reading) -> ParseResult<()> {
+    let fault = |it: JsonError| (it.at, json::fault(it, None, Some("the text ends too early")));
     while scanner.peek().is_some() {
         reading.listed = scanner.eat(b'[');
         let mut has_more = !reading.listed || scanner.peek() != Some(b']');
         while has_more {
             scanner.peek();
             reading.begin = scanner.at();
-            reading.add(scanner.value(0).map_err(json_fault)?)?;
+            reading.add(scanner.value(0).map_err(fault)?)?;
             has_more = reading.listed && scanner.eat(b',');
         }
         if reading.listed {
-            scanner.need(b']', "`,` or `]`").map_err(json_fault)?;
+            scanner.need(b']', "`,` or `]`").map_err(fault)?;
         }
     }
     Ok(())
-}
-
-fn json_fault(error: json::JsonError) -> (usize, ReadErrorKind) {
-    let fault = match error.problem {
-        Problem::End => syntax("the text ends too early"),
-        Problem::Expected(what) => syntax(format!("expected {what}")),
-        Problem::Broken(what) => syntax(what),
-        Problem::Duplicate(key) => ReadErrorKind::Duplicate { field: key },
-    };
-    (error.at, fault)
 }
 
 /// Writes one map per line: in EDN, or in JSON as the objects of one list.

@@ -6,18 +6,11 @@
 //! short cycle. Takes linear time in the number of edges, except for a sort.
 
 use super::sessions::{Sessions, Version};
-use crate::graph::{self, Graph, Paths, components};
+use crate::graph::{Graph, Paths, components_of};
 use std::collections::BTreeSet;
 
 /// The target of an edge, and its label.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Labelled(pub(super) Version, pub(super) u32);
-
-impl graph::Arc for Labelled {
-    fn target(&self) -> u32 {
-        self.0
-    }
-}
+type Labelled = (Version, u32);
 
 /// The maximum number of versions of a component from which a search for a short cycle starts.
 const BEGINNINGS_MAX: usize = 64;
@@ -28,13 +21,14 @@ pub(super) fn find(sessions: &Sessions<'_>, mut edges: Vec<(Version, Labelled)>)
     let graph = Graph::new(sessions.versions() + sessions.reads(), &edges);
     drop(edges);
     let is_version = |node: Version| (node as usize) < sessions.versions();
-    let (components, mut paths) = (components(&graph), Paths::new(2 * graph.nodes()));
+    let components = components_of(graph.nodes(), |node| graph.arcs(node).iter().map(|arc| arc.0));
+    let mut paths = Paths::new(2 * graph.nodes());
     // The shortest cycle through `start` and another version, within its component.
     let mut cycle = |&start: &Version| {
         // Each node has two states: the odd one means that another version was passed on the way.
         let edges = |state: u32| {
             let inside = graph.arcs(state / 2).iter().filter(|arc| components.same(start, arc.0));
-            inside.map(move |&Labelled(to, label)| {
+            inside.map(move |&(to, label)| {
                 (2 * to + u32::from(state % 2 == 1 || is_version(to) && to != start), label)
             })
         };

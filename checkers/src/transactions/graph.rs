@@ -174,20 +174,8 @@ impl Edges {
         // A few joints together lead to exactly this range, as in a segment tree.
         let count = tree_over.targets.len();
         let tree = self.tree(tree_over);
-        let node = |at: usize| tree_over.node(tree, at);
-        let (mut low, mut high) = (range.start + count, range.end + count);
-        while low < high {
-            if low % 2 == 1 {
-                self.push(source, node(low), why);
-                low += 1;
-            }
-            if high % 2 == 1 {
-                high -= 1;
-                self.push(source, node(high), why);
-            }
-            low /= 2;
-            high /= 2;
-        }
+        let push = |at: usize| self.push(source, tree_over.node(tree, at), why);
+        crate::bisection::cover(range.start + count, range.end + count, push);
     }
 
     /// Returns the tree of joints over the targets, which is built on first use. Joint `i` leads

@@ -152,16 +152,12 @@ async fn pass_to_node(
     item: InboxItem,
     answer: oneshot::Receiver<Payload>,
 ) -> Response {
-    // If the node stops, the outcome of the request is unknown.
-    const STOPPED: (StatusCode, &str) =
-        (StatusCode::INTERNAL_SERVER_ERROR, "the node has stopped\n");
-    if server.inbox.send(item).await.is_err() {
-        return STOPPED.into_response();
-    }
-    let Ok(answer) = answer.await else { return STOPPED.into_response() };
-    match answer.to_json() {
-        Ok(json) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
+    // If the node stops, the item is dropped, and the outcome of the request is unknown.
+    drop(server.inbox.send(item).await);
+    match answer.await.map(|answer| answer.to_json()) {
+        Ok(Ok(json)) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
+        Ok(Err(error)) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
+        Err(_) => (StatusCode::INTERNAL_SERVER_ERROR, "the node has stopped\n").into_response(),
     }
 }
 

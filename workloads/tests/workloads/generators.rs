@@ -5,7 +5,6 @@ use crate::simulate::{Setup, System, imperfect, invocations, lines, perfect, sim
 use proptest::prelude::*;
 use quorate_checkers::history::{Event, EventType, Process};
 use quorate_targets::seed::Seed;
-use quorate_workloads::generator::independent::{KeyBounds, independent};
 use quorate_workloads::generator::opening::opening;
 use quorate_workloads::generator::source::from_fn;
 use quorate_workloads::generator::{Combine, Generator, Invocation};
@@ -60,21 +59,10 @@ fn anything(seed: Seed, depth: u32) -> Box<dyn Generator> {
     if depth == 0 {
         return counted("op", count);
     }
-    match rng.random_range(1..5) {
+    match rng.random_range(1..4) {
         1 => inner("one").stagger(time, seed).boxed(),
         2 => inner("one").time_limit(time * 10).boxed(),
-        3 => opening(Invocation::new("open"), time, inner("one")).boxed(),
-        _ => {
-            let operations_per_key = count.unsigned_abs();
-            let bounds = KeyBounds { keys_at_once: 3, operations_per_key, crashes_per_key: 2 };
-            let mut keys = 0;
-            let fresh = move || {
-                keys += 1;
-                // An operation has only one key, so keys are not nested.
-                (keys.into(), anything(seed.fork(&keys.to_string()), 0).stagger(time, seed))
-            };
-            independent(bounds, seed, fresh).boxed()
-        }
+        _ => opening(Invocation::new("open"), time, inner("one")).boxed(),
     }
 }
 

@@ -180,29 +180,22 @@ mod tests {
 
     #[test]
     fn added_invocations_do_not_hide_a_gap() {
-        // Completions 1 and 2 leave only one index for two invocations, so those have no indices.
-        let crowded = [(1, 3, false), (1, 5, true), (1, 6, true), (0, 2, false), (0, 3, true)];
-        for (first, last, has_gaps) in crowded.into_iter().chain([(2, 5, false), (2, 6, true)]) {
-            let ok = |(index, process): (u32, u32)| {
-                format!("{{:index {index} :process {process} :type :ok :f :write :value 1}}\n")
-            };
-            let text = [(first, 0), (first + 1, 1), (last, 1)].map(ok).concat();
-            let options = Options { synthesise: true, ..Options::default() };
-            let loaded = read(text.as_bytes(), "test", Format::Edn, options).unwrap();
-            assert_eq!(loaded.history.has_gaps(), has_gaps, "{text}");
-        }
-    }
-
-    #[test]
-    fn invocations_from_before_an_excerpt_do_not_hide_a_gap() {
-        for (last, has_gaps) in [(12, false), (13, true)] {
+        let check = |first: u32, last: (u32, u32, &str), has_gaps: bool| {
             let event = |(index, process, kind): (u32, u32, &str)| {
                 format!("{{:index {index} :process {process} :type :{kind} :f :write :value 1}}\n")
             };
-            let text = [(10, 0, "ok"), (11, 1, "ok"), (last, 0, "invoke")].map(event).concat();
+            let text = [(first, 0, "ok"), (first + 1, 1, "ok"), last].map(event).concat();
             let options = Options { synthesise: true, ..Options::default() };
             let loaded = read(text.as_bytes(), "test", Format::Edn, options).unwrap();
             assert_eq!(loaded.history.has_gaps(), has_gaps, "{text}");
+        };
+        // Completions 1 and 2 leave only one index for two invocations, so those have no indices.
+        let crowded = [(1, 3, false), (1, 5, true), (1, 6, true), (0, 2, false), (0, 3, true)];
+        for (first, last, has_gaps) in crowded.into_iter().chain([(2, 5, false), (2, 6, true)]) {
+            check(first, (last, 1, "ok"), has_gaps);
         }
+        // These invocations are from before an excerpt.
+        check(10, (12, 0, "invoke"), false);
+        check(10, (13, 0, "invoke"), true);
     }
 }

@@ -1,7 +1,7 @@
 //! Parses one line: an object with the fields of an event.
 
 use super::Names;
-use crate::format::json::{JsonError, Problem, Scanner};
+use crate::format::json::{self, Scanner};
 use crate::history::fields::{self, F, PROCESS, TIME, TYPE};
 use crate::history::{Event, EventType, Nanos, OpIndex, Process, ReadErrorKind};
 use crate::value::{Name, Value};
@@ -21,7 +21,8 @@ pub(super) fn parse<'a>(
     if scanner.peek().is_none() {
         return Ok(None);
     }
-    let mut fields = Fields { torn_ends: whole.is_none(), ..Fields::default() };
+    let end = whole.and(Some("the line ends too early"));
+    let mut fields = Fields { end, ..Fields::default() };
     fields.object(scanner, names)?;
     let missing = |field, expected| ReadErrorKind::Missing { field, expected };
     Ok(Some(Event {
@@ -41,8 +42,8 @@ pub(super) fn parse<'a>(
 /// The fields of an event that were found in an object.
 #[derive(Debug, Default)]
 struct Fields {
-    /// Whether an early end of the text means that the file was cut off.
-    torn_ends: bool,
+    /// The message for an early end of the text; `None` if that means that the file was cut off.
+    end: Option<&'static str>,
     index: Option<u32>,
     time: Option<Nanos>,
     process: Option<Process>,
@@ -64,8 +65,8 @@ impl Fields {
         scanner: &mut Scanner<'_>,
         names: &mut Names,
     ) -> Result<(), ReadErrorKind> {
-        let torn_ends = self.torn_ends;
-        let plain = |error| json_fault(error, None, torn_ends);
+        let end = self.end;
+        let plain = |error| json::fault(error, None, end);
         scanner.need(b'{', "an object").map_err(plain)?;
         if !scanner.eat(b'}') {
             loop {
@@ -96,9 +97,8 @@ impl Fields {
             ("f", Some(word)) => put(&mut self.f, names.get(word)),
             ("node", Some(word)) => self.put_node(Some(names.get(word))),
             _ => {
-                let value = scanner.value(1);
                 let value =
-                    value.map_err(|error| json_fault(error, Some(field), self.torn_ends))?;
+                    scanner.value(1).map_err(|it| json::fault(it, Some(field), self.end))?;
                 self.put(field, value, names)?
             }
         };
@@ -137,21 +137,4 @@ impl Fields {
 /// Sets a field, and returns whether it was empty.
 fn put<T>(place: &mut Option<T>, value: T) -> bool {
     place.replace(value).is_none()
-}
-
-/// Converts a syntax error. If `torn_ends` is set, an early end of the text means a torn line.
-fn json_fault(error: JsonError, field: Option<&str>, torn_ends: bool) -> ReadErrorKind {
-    let column = error.at + 1;
-    let named = field.map(str::to_string);
-    let syntax = |problem: String, field| ReadErrorKind::Syntax { column, field, problem };
-    match error.problem {
-        Problem::End if torn_ends => ReadErrorKind::Torn { column, field: named },
-        Problem::End => syntax("the line ends too early".into(), named),
-        Problem::Expected(what) => syntax(format!("expected {what}"), named),
-        Problem::Broken(what) => syntax(what.into(), named),
-        Problem::Duplicate(key) => match named {
-            Some(field) => ReadErrorKind::Duplicate { field: format!("{field}.{key}") },
-            None => ReadErrorKind::Duplicate { field: key },
-        },
-    }
 }

@@ -66,16 +66,6 @@ fn skips_byte_order_mark_and_blank_lines() {
 }
 
 #[test]
-fn fills_in_missing_indices() {
-    let text = HEAD.replace("\"index\":0,", "")
-        + "\n"
-        + &HEAD.replace("\"index\":0,", "").replace("invoke", "ok");
-    let history = read(text.as_bytes(), "h").unwrap();
-    let indices: Vec<u32> = history.events().iter().map(|event| event.index.0).collect();
-    assert_eq!(indices, [0, 1]);
-}
-
-#[test]
 fn rejects_malformed_events() {
     refuse_second("{\"index\":1,", "column 12: the line ends too early");
     refuse_second("[]", "column 1: expected an object");
@@ -139,16 +129,6 @@ fn rejects_inconsistent_histories() {
     refuse_second(
         &ok("").replace('6', "4"),
         "field `time`: time 4 follows 5: time must not go backwards (event 1)",
-    );
-    refuse_second(
-        &ok("").replace("ok", "invoke"),
-        "field `process`: process 3 starts an operation (event 1) before the one from event 0 has \
-         completed",
-    );
-    refuse_second(
-        &ok("").replace('3', "4"),
-        "field `type`: `ok` of process 4 (event 1) completes nothing: the process has no open \
-         operation",
     );
 }
 
@@ -227,7 +207,7 @@ fn read_errors_name_the_input() {
 }
 
 #[test]
-fn a_byte_order_mark_does_not_end_a_long_file() {
+fn reads_a_long_file_with_a_byte_order_mark_and_without_indices() {
     let line = |at: usize| {
         let kind = ["invoke", "ok"][at % 2];
         format!("{{\"time\":{at},\"process\":0,\"type\":\"{kind}\",\"f\":\"write\",\"value\":1}}\n")

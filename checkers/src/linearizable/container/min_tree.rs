@@ -26,29 +26,15 @@ impl MinTree {
 
     /// Adds `delta` to the numbers of these moments, of which there must be at least one.
     pub(super) fn add(&mut self, moments: Range<u32>, delta: i32) {
-        let (first, end) = (moments.start as usize, moments.end as usize);
-        let (mut low, mut high) = (self.leaves + first, self.leaves + end);
-        while low < high {
-            if low & 1 == 1 {
-                self.add_below(low, delta);
-                low += 1;
+        let [low, high] = [moments.start, moments.end].map(|at| self.leaves + at as usize);
+        crate::bisection::cover(low, high, |node| {
+            self.least[node] += delta;
+            if node < self.leaves {
+                self.added[node] += delta;
             }
-            if high & 1 == 1 {
-                high -= 1;
-                self.add_below(high, delta);
-            }
-            low /= 2;
-            high /= 2;
-        }
-        self.update(self.leaves + first);
-        self.update(self.leaves + end - 1);
-    }
-
-    fn add_below(&mut self, node: usize, delta: i32) {
-        self.least[node] += delta;
-        if node < self.leaves {
-            self.added[node] += delta;
-        }
+        });
+        self.update(low);
+        self.update(high - 1);
     }
 
     fn update(&mut self, leaf: usize) {

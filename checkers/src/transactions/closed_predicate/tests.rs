@@ -3,7 +3,7 @@
 use super::*;
 use crate::models::Family;
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::{Options, Session, Workload, check, report::conclude};
+use crate::transactions::{MicroOp, Options, Session, Workload, check, report::conclude};
 use crate::value::Value;
 use crate::verdict::Valid;
 use rand::{RngExt, SeedableRng};
@@ -22,12 +22,6 @@ fn apply(table: &Table, txn: u32, state: &State) -> Option<State> {
         let there = state.get(&op.key).copied();
         match op.action {
             Action::Insert(_) if there.is_some() => return None,
-            Action::Init(value) | Action::Write(value) | Action::Insert(value) => {
-                state.insert(op.key, value);
-            }
-            Action::Delete => {
-                state.remove(&op.key);
-            }
             Action::Read(value) if there.unwrap_or(ValueId::NIL) != value => return None,
             Action::ReadWhere(rows) => {
                 let predicate = Predicate::of(predicate_of(table.key(op.key))).unwrap();
@@ -37,7 +31,7 @@ fn apply(table: &Table, txn: u32, state: &State) -> Option<State> {
                     return None;
                 }
             }
-            _ => {}
+            _ => apply_write(&mut state, op),
         }
     }
     Some(state)
@@ -69,10 +63,6 @@ fn orders(table: &Table) -> Vec<Vec<u32>> {
     let mut all = Vec::new();
     go(table, &mut Vec::new(), &State::new(), &mut all);
     all
-}
-
-fn key(table: &mut Table, key: i64) -> KeyId {
-    table.key_id(&Value::Int(key))
 }
 
 fn predicate(rng: &mut ChaCha8Rng) -> Value {
@@ -117,7 +107,7 @@ fn random(rng: &mut ChaCha8Rng, kind: Kind) -> Table {
     for row in 0..KEYS {
         if database.rng.random() {
             let value = database.value();
-            let key = key(&mut database.table, row);
+            let key = database.table.key_id(&Value::Int(row));
             database.table.push(key, Action::Init(value));
             database.states[0].insert(key, value);
         }
@@ -161,7 +151,7 @@ impl Database<'_> {
     fn step(&mut self, txn: TxnId, from: usize) {
         let seen = apply_writes(&self.table, txn, &self.states[from]);
         let row = self.rng.random_range(0..KEYS);
-        let id = key(&mut self.table, row);
+        let id = self.table.key_id(&Value::Int(row));
         let written = self.table.all_ops().iter().any(|op| {
             op.key == id && written(op.action).is_some() && !matches!(op.action, Action::Init(_))
         });
@@ -200,18 +190,18 @@ impl Database<'_> {
 /// Returns the state after a transaction, without checking its reads.
 fn apply_writes(table: &Table, txn: TxnId, state: &State) -> State {
     let mut state = state.clone();
-    for op in table.ops(txn) {
-        match op.action {
-            Action::Init(value) | Action::Write(value) | Action::Insert(value) => {
-                state.insert(op.key, value);
-            }
-            Action::Delete => {
-                state.remove(&op.key);
-            }
-            _ => {}
-        }
-    }
+    table.ops(txn).iter().for_each(|op| apply_write(&mut state, op));
     state
+}
+
+fn apply_write(state: &mut State, op: &MicroOp) {
+    match op.action {
+        Action::Init(value) | Action::Write(value) | Action::Insert(value) => {
+            state.insert(op.key, value);
+        }
+        Action::Delete => _ = state.remove(&op.key),
+        _ => {}
+    }
 }
 
 fn histories() -> u64 {
