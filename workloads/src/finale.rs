@@ -62,6 +62,11 @@ pub trait Task: Send {
         None
     }
 
+    /// Returns how many answers it needs after the recovery time, so that none is outdated.
+    fn last_answers(&self) -> usize {
+        1
+    }
+
     /// Returns whether all clients take turns at this task, because only one of them may have what
     /// is missing. No task of its stage may have a client of its own.
     fn asks_all_clients(&self) -> bool {
@@ -107,12 +112,14 @@ struct OpenTask {
     asked: BTreeMap<usize, Nanos>,
     /// The number of answers in the quiet time.
     answers: usize,
+    /// The number of those after the recovery time.
+    late: usize,
 }
 
 impl OpenTask {
     fn new(task: Box<dyn Task>, now: Nanos) -> OpenTask {
         let (failing, asked) = (BTreeMap::new(), BTreeMap::new());
-        OpenTask { task, quiet: None, tried: now, ended: now, failing, asked, answers: 0 }
+        OpenTask { task, quiet: None, tried: now, ended: now, failing, asked, answers: 0, late: 0 }
     }
 
     /// Processes the end of an attempt. The quiet time begins anew after news, and after a request
@@ -311,7 +318,10 @@ impl Generator for FinalPhase {
         {
             if open.task.asks_all_clients() {
                 let rank = |other: &usize| (open.asked.get(other).copied(), *other != thread);
-                thread = allowed.iter().copied().min_by_key(rank).unwrap_or(thread);
+                let is_free =
+                    |it: &usize| self.clients.values().all(|own| *own != context.threads[*it]);
+                let others = allowed.iter().copied().filter(is_free);
+                thread = others.chain([thread]).min_by_key(rank).unwrap_or(thread);
                 open.asked.insert(thread, now);
             }
             self.due.remove(&entry);
@@ -364,11 +374,13 @@ impl Generator for FinalPhase {
                 // A database that works off a backlog may reach the key of this task last.
                 let end = after(since.max(self.progress), self.recovery);
                 let is_over = is_answered && end <= now;
+                open.late = if end <= now { open.late + 1 } else { 0 };
                 // Two rounds. Any client may get a redelivery until the end, so each asks after it.
-                let rounds = if asks_all { 2 } else { 0 };
-                let is_skipped = |it: &&usize| rounds > 0 && open.asked.get(it) < Some(&end);
+                let has_rounds = open.late >= open.task.last_answers()
+                    && (!asks_all || open.answers >= 2 * context.threads.len());
+                let is_skipped = |it: &&usize| asks_all && open.asked.get(it) < Some(&end);
                 skipped = self.working.iter().find(is_skipped).filter(|_| is_over).copied();
-                if is_over && open.answers >= rounds * context.threads.len() && skipped.is_none() {
+                if is_over && has_rounds && skipped.is_none() {
                     let closed = self.close(number);
                     return self.settled.extend(closed.filter(|_| asks_all));
                 }
@@ -382,11 +394,8 @@ impl Generator for FinalPhase {
             Some(client) => self.clients.insert(number, client),
             None => self.clients.remove(&number),
         };
-        if progress == Progress::Failed
-            && now > after(open.tried, PAUSE_MAX)
-            && let Some(node) = open.task.node()
-            && self.postponed.insert(node)
-        {
+        let has_hung = progress == Progress::Failed && now > after(open.tried, PAUSE_MAX);
+        if let Some(node) = open.task.node().filter(|it| has_hung && self.postponed.insert(*it)) {
             self.postpone(node, now);
         }
         self.due.insert((after(now, pause), number));

@@ -125,6 +125,11 @@ impl Task for Converge {
         self.read.clone().at(self.nodes[self.turn])
     }
 
+    /// Any node may be the one that was behind. The first of these reads may have begun too early.
+    fn last_answers(&self) -> usize {
+        self.nodes.len() + 1
+    }
+
     fn update(&mut self, event: &Event) -> Progress {
         self.acknowledged.learn(event);
         let is_empty_set = event.value.is_null() && self.acknowledged.has_adds;
@@ -133,11 +138,8 @@ impl Task for Converge {
         // Nodes may return sets in any order.
         let answer = (event.kind == EventType::Ok).then(|| plain(value));
         let is_new = answer.clone().is_some_and(|answer| self.seen[self.turn].insert(answer));
-        let before = &self.answers[(self.turn + self.nodes.len() - 1) % self.nodes.len()];
         let passed = event.time.0 - self.began.get_or_insert(event.time).0;
         let is_in = |it: &Option<Value>| it.as_ref().map(|it| self.acknowledged.is_in(it));
-        let is_sound =
-            is_in(&answer) == Some(true) && (answer == *before || is_in(before) == Some(false));
         if is_in(&answer) == Some(false) && is_in(&self.kept[self.turn]) == Some(true) {
             self.unsettled = passed;
         }
@@ -152,8 +154,6 @@ impl Task for Converge {
             }
             EventType::Ok if is_new => Progress::New,
             EventType::Ok if is_right && self.unsettled > 0 => Progress::Partial,
-            // Only an older answer is amiss, and its node may have caught up since.
-            EventType::Ok if is_sound && !agreed => Progress::Partial,
             EventType::Ok => Progress::Same,
             _ => Progress::Failed,
         }

@@ -5,6 +5,7 @@ use crate::plan::nemesis::windows::{self, FaultEvent, fault_event};
 use quorate_checkers::checker::{BANK, CAUSAL_REVERSE, Case, Checker, LOCK, LONG_FORK};
 use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, EventView, History, OpView};
+use quorate_checkers::transactions::Workload;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
 use quorate_workloads::kinds::{self, KINDS, has_changed, has_writes};
@@ -124,7 +125,9 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     let mut late = changes().filter(|op| op.end().is_none_or(|it| it > healed.index));
     if changed >= Some(healed.time()) {
         return None;
-    } else if last.f().as_str() == "txn" && late.all(|op| op.outcome == EventType::Ok) {
+    } else if Workload::guess(history) == Ok(Workload::ClosedPredicate)
+        && late.all(|op| op.outcome == EventType::Ok)
+    {
         let why = "the last changes had no effect, and the workload had no more to try; for \
                    `closed-predicate`, raise its option `rows`";
         return Some(why.to_owned());
@@ -367,7 +370,7 @@ mod tests {
             ("txn", insert, insert, Some("fail"), false),
             ("txn", insert, delete, Some("ok"), true),
             ("txn", insert, insert, None, true),
-            ("write", "1", "2", None, false),
+            ("txn", r#"[["append",1,1]]"#, "2", None, false),
         ] {
             let events = [
                 op(f, first, Some("fail")),

@@ -7,7 +7,7 @@ use super::input::Input;
 use super::run::{self as plans, Output, RunOptions};
 use super::{Format, usage_error};
 use crate::checking::compare::{Comparison, column::Column, page, service::Service, text};
-use crate::checking::{Deadline, load};
+use crate::checking::{Deadline, load, run::SUCCESSES_MIN};
 use crate::plan::catalog::{self, TargetChoice};
 use crate::plan::{Plan, duration, script::Script};
 use crate::run::results::{self, StoredVerdict};
@@ -327,11 +327,13 @@ fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
 
 /// Returns the operations of a run, if they are a fair test in another.
 fn script_of(FinishedRun { plan, workload, history, .. }: &FinishedRun) -> Option<Script> {
+    let enough = history.ops().nth(SUCCESSES_MIN).map(|op| op.invoke.index);
     let is_fair = workload.can_be_replayed()
         // A run whose preparation never succeeded has only the attempts, and no load.
         && workload.is_prepared(history.events())
         // A run that ended early, as with `--fail-fast`, has no operations for the later faults.
-        && final_phase::begin(history).is_some()
+        // One whose clients hung has too few.
+        && final_phase::begin(history).zip(enough).is_some_and(|(end, at)| at < end.index)
         // In another run, a remove may follow an add that was read but never acknowledged. An
         // observed-remove set may then keep the element, and only the bundled one says so.
         && history.ops().all(|op| op.f().as_str() != "remove");

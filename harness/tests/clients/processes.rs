@@ -193,6 +193,19 @@ fn the_final_phase_replaces_processes_that_refuse_everything() {
     assert!(end.contains(r#""f":"run-ended","value":null"#), "{end}");
 }
 
+/// Each process learns the leader from a refusal. One final read fails, so all are replaced.
+#[test]
+fn a_new_process_may_fail_its_first_operation() {
+    let client = r#"read -r first; echo '{"type":"fail"}'
+        while read -r next; do type=ok
+        case $next in *read*) mkdir failed && type=fail;; esac
+        echo '{"type":"'$type'","value":null}'; done"#;
+    let lines = "recovery = 2\nworkload_options = { read = 0, cas = 0, readers = 0, keys = 1 }";
+    let (folder, _, stderr) = run_with(client, lines, "-t 100ms -c 2");
+    let history = fs::read_to_string(folder.path().join("results/latest/history.jsonl")).unwrap();
+    assert!(history.contains(r#""type":"ok","f":"read""#), "{stderr}");
+}
+
 /// Only new processes work, and there are more old ones than the final phase has attempts.
 #[test]
 fn old_processes_do_not_use_up_the_recovery_time() {

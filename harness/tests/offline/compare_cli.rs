@@ -1047,3 +1047,17 @@ fn a_history_that_fits_a_list_is_not_blamed_as_a_register() {
     let cell = text.lines().find_map(|line| line.strip_prefix("linearizable"));
     assert_eq!(cell.map(str::trim), Some("unknown"), "{text}");
 }
+
+/// While `raft-kv` does not answer, its clients send nothing, nor do those that repeat them.
+#[test]
+fn a_target_is_not_unavailable_while_nobody_asks_it() {
+    let args = "compare --targets raft-kv,eventual:read-quorum=1,write-quorum=1 -w register --sim \
+        -q -n 3 -c 3 -r 60 -t 5s --nemesis partition --nemesis-interval 2s --seed 3 --format json";
+    let ran = quorate(tempfile::tempdir().unwrap().path(), &args.split(' ').collect::<Vec<_>>());
+    let json: Value = serde_json::from_slice(&ran.stdout).unwrap();
+    let is_available = |column: usize| {
+        let outages = json["columns"][column]["service"]["outages"].as_array().unwrap();
+        outages.iter().all(|outage| outage["windows_ms"] == json!([]))
+    };
+    assert_eq!([0, 1].map(is_available), [false, true]);
+}

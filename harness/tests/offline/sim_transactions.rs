@@ -120,3 +120,12 @@ fn each_bug_shows_its_anomaly() {
         assert!(anomalies.iter().all(|anomaly| !anomaly["ops"].as_array().unwrap().is_empty()));
     }
 }
+
+/// In this run, the coordinator returns with a ballot far below that of the other node.
+#[test]
+fn refused_ballots_do_not_delay_a_higher_one() {
+    let plan = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/shards_low_ballot.json");
+    let ran = crate::binary::quorate(tempfile::tempdir().unwrap().path(), &["sim", "--plan", plan]);
+    let text = String::from_utf8_lossy(&ran.stdout);
+    assert!(text.lines().any(|it| it.split_whitespace().eq(["recovery", "valid"])), "{text}");
+}

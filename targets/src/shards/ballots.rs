@@ -40,6 +40,10 @@ const PATIENCE_MAX: Duration = Duration::from_millis(200);
 /// The longest wait for other nodes' ballots. In a large cluster, locks would outlast a run.
 const SILENCE_MAX: Duration = Duration::from_secs(16);
 
+fn leader_of(ballot: Ballot, txn: TxnId) -> NodeId {
+    if ballot == Ballot::default() { txn.coordinator } else { ballot.node }
+}
+
 impl Shards {
     /// Begins ballot 0 at the coordinator. From now on, other nodes can end the transaction
     /// without the coordinator. So the client's session must be on disk first: if the client
@@ -81,8 +85,7 @@ impl Shards {
         mut votes: Votes,
         cx: &mut Cx<'_>,
     ) {
-        let leader = if ballot == Ballot::default() { txn.coordinator } else { ballot.node };
-        let Some(consensus) = self.consensus_unless_ended(leader, txn, participants, cx) else {
+        let Some(consensus) = self.consensus_unless_ended(ballot, txn, participants, cx) else {
             return;
         };
         votes.retain(|(who, vote)| consensus.acceptor.accept(ballot, *who, *vote));
@@ -90,7 +93,7 @@ impl Shards {
             return;
         }
         cx.persist(Record::Consensus(txn, consensus.clone()));
-        self.send(leader, Message::Accepted { txn, ballot, votes }, cx);
+        self.send(leader_of(ballot, txn), Message::Accepted { txn, ballot, votes }, cx);
     }
 
     /// Handles the answer to phase 2 in a ballot that this node leads.
@@ -129,8 +132,7 @@ impl Shards {
         participants: BTreeSet<NodeId>,
         cx: &mut Cx<'_>,
     ) {
-        let Some(consensus) = self.consensus_unless_ended(ballot.node, txn, participants, cx)
-        else {
+        let Some(consensus) = self.consensus_unless_ended(ballot, txn, participants, cx) else {
             return;
         };
         if !consensus.acceptor.promise(ballot) {
@@ -266,10 +268,10 @@ impl Shards {
     }
 
     /// Returns the consensus state of a transaction. If the outcome is already known, sends it to
-    /// `requester` instead.
+    /// the leader of `ballot` instead.
     pub(super) fn consensus_unless_ended(
         &mut self,
-        requester: NodeId,
+        ballot: Ballot,
         txn: TxnId,
         participants: BTreeSet<NodeId>,
         cx: &mut Cx<'_>,
@@ -278,12 +280,15 @@ impl Shards {
             TxnState::Open => {
                 let consensus = self.undecided.entry(txn);
                 let consensus = consensus.or_insert_with(|| VoteConsensus::new(participants));
-                consensus.silence = 0;
+                // Ballots that this node refuses must not keep it from starting a higher one.
+                if ballot >= consensus.acceptor.promised() {
+                    consensus.silence = 0;
+                }
                 Some(consensus)
             }
             TxnState::Ended(known) => {
                 if let Some(commit) = known {
-                    self.send(requester, Message::Decide { txn, commit }, cx);
+                    self.send(leader_of(ballot, txn), Message::Decide { txn, commit }, cx);
                 }
                 None
             }

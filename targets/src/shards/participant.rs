@@ -28,7 +28,9 @@ impl Shards {
             return;
         }
         if self.protocol != Protocol::TwoPhase
-            && self.consensus_unless_ended(txn.coordinator, txn, participants.clone(), cx).is_none()
+            && self
+                .consensus_unless_ended(Ballot::default(), txn, participants.clone(), cx)
+                .is_none()
         {
             return;
         }

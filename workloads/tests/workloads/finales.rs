@@ -316,9 +316,9 @@ fn replicas_are_read_until_they_have_converged() {
     }
 }
 
-/// It may have caught up while the others were read.
+/// The one that was behind may have caught up while the others were read.
 #[test]
-fn the_last_read_goes_to_the_replica_that_is_behind() {
+fn each_replica_is_read_after_the_recovery_time() {
     for seconds in 3..9 {
         let mut set = Answers(|sent: &Invocation| {
             let elements = if sent.node == Some(NodeId(1)) { vec![] } else { vec![7.into()] };
@@ -330,7 +330,9 @@ fn the_last_read_goes_to_the_replica_that_is_behind() {
             construct("set", &[], &[NodeId(1), NodeId(2)]).finale(recorded(&main).events());
         let recovery = std::time::Duration::from_secs(seconds);
         let events = simulate(&mut finale.recovery(recovery), &setup, &mut set);
-        assert_eq!(events.last().unwrap().value, Value::list(vec![]), "{seconds}");
+        let late = events.iter().filter(|it| it.time.0 >= seconds * 1_000_000_000);
+        let asked = late.filter(|it| it.kind == EventType::Invoke).map(|it| &it.node);
+        assert_eq!(asked.collect::<std::collections::BTreeSet<_>>().len(), 2, "{seconds}");
     }
 }
 

@@ -59,7 +59,8 @@ fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
     let least = indices().min().filter(|least| indices().any(|it| it > *least));
     let indexed = || (0..drafts.len()).filter(|at| drafts[*at].index.is_some());
     indexed().zip(indexed().skip(1)).filter(move |&(a, b)| {
-        let (has_ended, a, b) = (drafts[b - 1].kind != Invoke, &drafts[a], &drafts[b]);
+        let (part, a, b) = (&drafts[a..b], &drafts[a], &drafts[b]);
+        let has_ended = part.iter().any(|it| it.process == a.process && it.kind != Invoke);
         b.index < a.index || [a.index, b.index] == [least; 2] && a.process != b.process && has_ended
     })
 }
@@ -397,7 +398,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
     marks.iter().filter(|at| Some(**at) < clients).for_each(|at| drafts[*at].f = UNTIMED.into());
     if drafts.is_sorted_by_key(|draft| draft.time) {
         // Only the indices can show that a part begins at the time at which another ends.
-        return seams(drafts).map(|(_, at)| (&drafts[at - 1], &drafts[at])).any(|(a, b)| {
+        return seams(drafts).flat_map(|(a, b)| drafts[a..=b].array_windows()).any(|[a, b]| {
             (a.process != b.process || is_fault(a)) && a.time.is_some() && a.time == b.time
         });
     }

@@ -122,6 +122,11 @@ impl Service {
         let worst_node = worst_node(ops(), |op| began_in(&partitions, op));
         let answers = answers(history);
         let pause = pause(&answers);
+        // A client that repeats the operations of another target is idle during its outages.
+        let has_request = |&(begin, end): &(f64, f64)| {
+            let mut open = ops().filter(|op| op.complete.is_none_or(|it| ms(it.time().0) > begin));
+            open.any(|op| ms(op.invoke.time().0 + pause) < end)
+        };
         let outages = windows
             .iter()
             .map(|window| Outage {
@@ -130,7 +135,11 @@ impl Service {
                 begin_ms: ms(window.begin),
                 end_ms: ms(window.end),
                 during: share(ops().filter(|op| began_in(std::slice::from_ref(window), op))),
-                windows_ms: windows_without_answers(&answers, window.begin, window.end, pause),
+                windows_ms: Vec::from_iter(
+                    windows_without_answers(&answers, window.begin, window.end, pause)
+                        .into_iter()
+                        .filter(has_request),
+                ),
             })
             .collect();
         let warning = match (run.verdict.valid, ops().filter(is_answered).count()) {

@@ -261,8 +261,9 @@ impl CommandClient {
             self.patience = most.min(2 * self.patience);
         }
         let (answer, line) = answer?;
-        // After a failover, a process may stay connected to a node that refuses everything.
-        let is_useless = answer.kind == Kind::Fail && self.deployment.is_healed();
+        // After a failover, a process may stay connected to a node that refuses everything. But a
+        // new one may learn the leader from its first refusal.
+        let is_useless = answer.kind == Kind::Fail && !is_new && self.deployment.is_healed();
         if answer.kind != Kind::Info && !is_useless {
             self.running.insert(node, running);
         }
