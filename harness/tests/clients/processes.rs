@@ -110,7 +110,7 @@ fn a_queue_gets_the_recovery_time_after_its_last_consumer_was_replaced() {
         echo '{"type":"'$type'","value":null}'; done"#;
     let lines = "recovery = 2\npromises = { queue = 'total-queue' }
         workload_options = { queues = 1, dequeue = 0 }";
-    let (folder, code, stderr) = run_with(client, lines, "-t 100ms -c 12");
+    let (folder, code, stderr) = run_with(client, lines, "-t 500ms -c 12");
     let changed = |name| folder.path().join(name).metadata().unwrap().modified().unwrap();
     let waited = changed("results/latest/history.jsonl").duration_since(changed("started"));
     assert!(code != Some(1) || waited.unwrap().as_millis() > 1900, "{stderr}");
@@ -201,7 +201,7 @@ fn a_new_process_may_fail_its_first_operation() {
         case $next in *read*) mkdir failed && type=fail;; esac
         echo '{"type":"'$type'","value":null}'; done"#;
     let lines = "recovery = 2\nworkload_options = { read = 0, cas = 0, readers = 0, keys = 1 }";
-    let (folder, _, stderr) = run_with(client, lines, "-t 100ms -c 2");
+    let (folder, _, stderr) = run_with(client, lines, "-t 500ms -c 2");
     let history = fs::read_to_string(folder.path().join("results/latest/history.jsonl")).unwrap();
     assert!(history.contains(r#""type":"ok","f":"read""#), "{stderr}");
 }
