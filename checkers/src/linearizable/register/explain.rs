@@ -333,11 +333,12 @@ impl<'a> Explainer<'a, '_, '_> {
 
     /// Returns the words before a failed operation that counts as a read.
     fn as_read(&self, call: u32) -> String {
-        let found = self.op(call).outcome == EventType::Fail
-            && matches!(self.action(call), Action::Read(_));
-        found
-            .then(|| format!("the read of {} by the failed ", self.observed(call)))
-            .unwrap_or_default()
+        match (self.op(call).outcome, self.action(call)) {
+            (EventType::Fail, Action::Read(_)) => {
+                format!("the read of {} by the failed ", self.observed(call))
+            }
+            _ => String::new(),
+        }
     }
 
     /// Returns the value that a call found, or the value that a write wrote.
