@@ -370,6 +370,7 @@ mod tests {
             ("txn", insert, insert, Some("fail"), false),
             ("txn", insert, delete, Some("ok"), true),
             ("txn", insert, insert, None, true),
+            ("write", "1", "2", None, false),
             ("txn", r#"[["append",1,1]]"#, "2", None, false),
         ] {
             let events = [
