@@ -100,6 +100,9 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
         Ok(facts) => facts,
         Err(why) => return CheckerReport::unknown(why),
     };
+    if !facts.orders.is_empty() && history.ops().all(|op| op.f().as_str() != "place") {
+        return CheckerReport::unknown("no order was placed; check the whole history".to_owned());
+    }
     let isolation = isolation::count(&facts);
     let unfinished = final_phase::unfinished(history).or_else(|| facts.outdated());
     let mut violations = transitions::check(&facts);

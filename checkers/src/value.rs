@@ -14,7 +14,7 @@ mod list;
 mod number;
 
 pub(crate) use compare::first_duplicate;
-pub(crate) use json::{is_json, write_json, write_list, write_string};
+pub(crate) use json::{is_json, write_field, write_list, write_string};
 pub use list::List;
 pub(crate) use list::{Packer, cache_slot, is_identical, slot, spread};
 pub(crate) use number::Number;

@@ -39,6 +39,10 @@ pub enum Progress {
     Same,
     /// The database answered, but more operations must follow before that shows anything.
     Partial,
+    /// The same, and the same client must run the next one at once.
+    Again,
+    /// The answer is complete, but such an answer was taken back before. Many more must confirm it.
+    Unconfirmed,
     /// There was no answer.
     Failed,
 }
@@ -110,6 +114,7 @@ struct OpenTask {
     failing: BTreeMap<Request, Nanos>,
     /// If it asks all clients: when each thread last tried it, unless that brought news.
     asked: BTreeMap<usize, Nanos>,
+    has_answered: bool,
     /// The number of answers in the quiet time.
     answers: usize,
     /// The number of those after the recovery time.
@@ -118,8 +123,18 @@ struct OpenTask {
 
 impl OpenTask {
     fn new(task: Box<dyn Task>, now: Nanos) -> OpenTask {
-        let (failing, asked) = (BTreeMap::new(), BTreeMap::new());
-        OpenTask { task, quiet: None, tried: now, ended: now, failing, asked, answers: 0, late: 0 }
+        let (quiet, failing, asked, has_answered, answers, late) = Default::default();
+        OpenTask {
+            task,
+            quiet,
+            tried: now,
+            ended: now,
+            failing,
+            asked,
+            has_answered,
+            answers,
+            late,
+        }
     }
 
     /// Processes the end of an attempt. The quiet time begins anew after news, and after a request
@@ -257,7 +272,9 @@ impl FinalPhase {
         // A single failure ends the quiet time of a queue, but does not show that it is down.
         let may_answer = |open: &OpenTask| {
             let is_recent = |since: &Nanos| now < after(*since, self.recovery);
-            open.task.asks_all_clients() && open.answers > 0 && open.failing.values().all(is_recent)
+            open.task.asks_all_clients()
+                && open.has_answered
+                && open.failing.values().all(is_recent)
         };
         let silent = |(_, number): &(Nanos, usize)| {
             self.open.get(number).is_none_or(|open| open.quiet.is_none() && !may_answer(open))
@@ -268,6 +285,12 @@ impl FinalPhase {
         }
     }
 
+    /// Returns the threads among these whose clients no task has reserved.
+    fn unreserved(&self, context: &Context<'_>, threads: &[usize]) -> Vec<usize> {
+        let is_free = |it: &usize| self.clients.values().all(|own| *own != context.threads[*it]);
+        threads.iter().copied().filter(is_free).collect()
+    }
+
     /// Returns the next task that can run now, and a thread for it.
     fn choose(&self, context: &Context<'_>, free: &[usize]) -> Option<((Nanos, usize), usize)> {
         let exists = |client: &&Process| context.threads.contains(*client);
@@ -275,14 +298,8 @@ impl FinalPhase {
         for entry in self.due.range(..=(context.time, usize::MAX)) {
             let thread = match self.clients.get(&entry.1).filter(exists) {
                 Some(client) => free.iter().copied().find(|at| context.threads[*at] == *client),
-                None => *any.get_or_insert_with(|| {
-                    let is_taken = |thread: usize| {
-                        self.clients.values().any(|taken| *taken == context.threads[thread])
-                    };
-                    let free: Vec<usize> =
-                        free.iter().copied().filter(|thread| !is_taken(*thread)).collect();
-                    self.turn.clone().take(&free)
-                }),
+                None => *any
+                    .get_or_insert_with(|| self.turn.clone().take(&self.unreserved(context, free))),
             };
             if let Some(thread) = thread {
                 return Some((*entry, thread));
@@ -314,14 +331,12 @@ impl Generator for FinalPhase {
             }
         }
         if let Some((entry, mut thread)) = self.choose(context, allowed)
+            && let others = self.unreserved(context, allowed)
             && let Some(open) = self.open.get_mut(&entry.1)
         {
             if open.task.asks_all_clients() {
                 let rank = |other: &usize| (open.asked.get(other).copied(), *other != thread);
-                let is_free =
-                    |it: &usize| self.clients.values().all(|own| *own != context.threads[*it]);
-                let others = allowed.iter().copied().filter(is_free);
-                thread = others.chain([thread]).min_by_key(rank).unwrap_or(thread);
+                thread = others.into_iter().chain([thread]).min_by_key(rank).unwrap_or(thread);
                 open.asked.insert(thread, now);
             }
             self.due.remove(&entry);
@@ -361,13 +376,13 @@ impl Generator for FinalPhase {
                 self.failure_ended = now;
                 pause(self.progress, now)
             }
-            // The client has not had its turn yet.
-            Progress::Partial if asks_all => {
+            Progress::Again => {
                 open.asked.remove(&thread);
-                (skipped, open.answers) = (Some(thread), open.answers.max(1));
+                (skipped, open.has_answered) = (Some(thread), true);
                 Duration::ZERO
             }
-            Progress::Same | Progress::Partial => {
+            Progress::Same | Progress::Partial | Progress::Unconfirmed => {
+                open.has_answered = true;
                 open.answers = if open.quiet.is_some() { open.answers + 1 } else { 1 };
                 let since = *open.quiet.get_or_insert(now);
                 let is_answered = progress == Progress::Same && open.failing.is_empty();
@@ -389,7 +404,7 @@ impl Generator for FinalPhase {
         };
         // While the clock is stopped, a few random failures must not add up to the recovery time.
         let is_stopped = open.quiet.is_some() && !open.failing.is_empty();
-        let pause = if is_stopped { PAUSE_MIN } else { pause };
+        let pause = if is_stopped || progress == Progress::Unconfirmed { PAUSE_MIN } else { pause };
         match open.task.client().or(skipped.map(|thread| context.threads[thread])) {
             Some(client) => self.clients.insert(number, client),
             None => self.clients.remove(&number),

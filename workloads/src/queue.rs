@@ -172,9 +172,9 @@ impl Task for Drain {
         self.asks_again = is_empty && event.kind == EventType::Ok && !self.asks_again;
         self.is_stalled = is_empty && !self.asks_again;
         match (event.kind, &event.value) {
-            (EventType::Ok, Value::Null) if event.f.as_str() == "redrive" => Progress::Partial,
+            (EventType::Ok, Value::Null) if event.f.as_str() == "redrive" => Progress::Again,
             (EventType::Ok, Value::Null) if missing.is_empty() => Progress::Complete,
-            (EventType::Ok, Value::Null) if self.asks_again => Progress::Partial,
+            (EventType::Ok, Value::Null) if self.asks_again => Progress::Again,
             (EventType::Ok, Value::Null) => Progress::Same,
             // An `info` with a message: it is not known whether the queue will deliver it again.
             (kind @ (EventType::Ok | EventType::Info), message) if !message.is_null() => {

@@ -115,8 +115,8 @@ struct Converge {
     acknowledged: Acknowledged,
     /// When the first answer came.
     began: Option<Nanos>,
-    /// The nanoseconds from then until a node last went back from a complete answer. The answers
-    /// must then stay right for as long, or the reads would just go on until they are lucky.
+    /// Once a node has gone back from a complete answer: the nanoseconds until the last incomplete
+    /// one. The answers must then stay right for as long, or the reads would just end by luck.
     unsettled: u64,
 }
 
@@ -140,7 +140,8 @@ impl Task for Converge {
         let is_new = answer.clone().is_some_and(|answer| self.seen[self.turn].insert(answer));
         let passed = event.time.0 - self.began.get_or_insert(event.time).0;
         let is_in = |it: &Option<Value>| it.as_ref().map(|it| self.acknowledged.is_in(it));
-        if is_in(&answer) == Some(false) && is_in(&self.kept[self.turn]) == Some(true) {
+        let went_back = self.unsettled > 0 || is_in(&self.kept[self.turn]) == Some(true);
+        if is_in(&answer) == Some(false) && went_back {
             self.unsettled = passed;
         }
         self.kept[self.turn] = answer.clone().or(self.kept[self.turn].take());
@@ -153,7 +154,7 @@ impl Task for Converge {
                 Progress::Complete
             }
             EventType::Ok if is_new => Progress::New,
-            EventType::Ok if is_right && self.unsettled > 0 => Progress::Partial,
+            EventType::Ok if is_right && self.unsettled > 0 => Progress::Unconfirmed,
             EventType::Ok => Progress::Same,
             _ => Progress::Failed,
         }

@@ -6,7 +6,7 @@ use super::jepsen_maps::{self, Draft, Notes, TUPLES};
 use super::json::{self, JsonError};
 use super::{Format, Options, ParseResult, syntax};
 use crate::history::{EventView, History, Names, ParsedHistory, Process, ReadErrorKind};
-use crate::value::{Value, write_json as write_json_value, write_string};
+use crate::value::{Value, write_field, write_string};
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
@@ -126,12 +126,7 @@ fn edn_line(out: &mut String, event: EventView<'_>, fields: &[(&str, Value)]) ->
 fn json_line(out: &mut String, event: EventView<'_>, fields: &[(&str, Value)]) -> std::fmt::Result {
     write!(out, "{{\"type\":\"{}\",\"f\":", event.kind())?;
     write_string(out, event.f())?;
-    for (name, value) in fields {
-        out.push(',');
-        write_string(out, name)?;
-        out.push(':');
-        write_json_value(out, value)?;
-    }
+    fields.iter().try_for_each(|(name, value)| write_field(out, name, value))?;
     out.push('}');
     Ok(())
 }

@@ -110,6 +110,14 @@ pub(crate) fn write_json(out: &mut impl fmt::Write, value: &Value) -> fmt::Resul
     }
 }
 
+/// Writes another field of an object that already has one.
+pub(crate) fn write_field(out: &mut impl fmt::Write, name: &str, value: &Value) -> fmt::Result {
+    out.write_char(',')?;
+    write_string(out, name)?;
+    out.write_char(':')?;
+    write_json(out, value)
+}
+
 /// Writes the items of a collection in brackets.
 pub(crate) fn write_list<W: fmt::Write, T>(
     out: &mut W,

@@ -18,7 +18,7 @@ use crate::world::Leftovers;
 use crate::world::external::{file::TargetFile, template};
 use crate::world::processes::StartError;
 use crate::{errln, outln, secret};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args as _, Command};
 use quorate_checkers::final_phase;
@@ -288,8 +288,11 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
     all.retain(|(name, value)| name != "keys" || value != "0");
     let run = |(mut plan, file): (Plan, _)| {
         plan.workload_options = all.iter().cloned().chain(plan.workload_options).collect();
-        let what = format!("cannot run {}", plan.target);
-        Run::new(plan, file).context(what)
+        let target = plan.target.clone();
+        Run::new(plan, file).map_err(|error| {
+            let names_it = error.to_string().starts_with(&target);
+            if names_it { error } else { error.context(format!("cannot run {target}")) }
+        })
     };
     plans.into_iter().map(run).collect()
 }

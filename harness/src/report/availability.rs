@@ -24,8 +24,8 @@ const USUAL_GAPS_MIN: u64 = 10;
 const GAP_MIN_NS: u64 = 50_000_000;
 /// The height of a lane.
 const LANE: f64 = 18.0;
-/// The maximum number of nodes in the plot.
-const NODES_MAX: usize = 24;
+/// The maximum number of nodes in the plot: the largest cluster of a target file.
+const NODES_MAX: usize = 25;
 
 /// The maximum number of windows in a lane; the longest ones are shown.
 const GAPS_MAX: usize = 200;

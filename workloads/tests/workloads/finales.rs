@@ -10,6 +10,7 @@ use quorate_workloads::generator::Invocation;
 use quorate_workloads::generator::source::from_fn;
 use quorate_workloads::registry;
 use quorate_workloads::workload::{Completion, Workload};
+use rand::RngExt;
 
 fn construct(name: &str, options: &[String], nodes: &[NodeId]) -> Box<dyn Workload> {
     let options = crate::options_of(options);
@@ -351,6 +352,29 @@ fn the_reads_of_a_replica_that_keeps_forgetting_do_not_end_on_a_lucky_one() {
         construct("set", &[], &[NodeId(1), NodeId(2)]).finale(recorded(&main).events());
     let events = simulate(&mut finale, &setup, &mut set);
     assert!(events.iter().rev().take(3).any(|event| event.value == Value::list(vec![])));
+}
+
+/// The second read of n2 is the first that lacks the element; later ones lack it at random.
+#[test]
+fn a_replica_that_forgets_at_random_is_seldom_lucky() {
+    let nodes = [1, 2, 3, 4, 5].map(NodeId);
+    let is_lucky = |seed: &u64| {
+        let (mut rng, mut answers) = (Seed(*seed).stream("forgets"), Vec::new());
+        let mut set = Answers(|sent: &Invocation| {
+            let is_flaky = sent.node == Some(NodeId(2));
+            let forgets = is_flaky && !answers.is_empty() && (answers.len() == 1 || rng.random());
+            answers.extend(is_flaky.then_some(!forgets));
+            let elements = Value::list(if forgets { vec![] } else { vec![7.into()] });
+            Some(if sent.f.as_str() == "add" { 7.into() } else { elements })
+        });
+        let (mut add, setup) = (Some(Invocation::new("add").key("s").value(7)), Setup::clients(2));
+        let main = simulate(&mut from_fn(move |_, _| add.take()), &setup, &mut set);
+        let mut finale = construct("set", &[], &nodes).finale(recorded(&main).events());
+        simulate(&mut finale, &setup, &mut set);
+        answers.ends_with(&[true])
+    };
+    let lucky = (0..200).filter(is_lucky).count();
+    assert!(lucky < 10, "{lucky} of 200");
 }
 
 #[test]

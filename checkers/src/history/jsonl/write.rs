@@ -1,7 +1,7 @@
 //! Writes a history: one event per line, with the fields in the order of the format.
 
 use crate::history::{Event, Process};
-use crate::value::{Value, write_json, write_string};
+use crate::value::{Value, write_field, write_string};
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
@@ -34,10 +34,7 @@ fn line(out: &mut String, event: &Event) -> std::fmt::Result {
     let usual = [("key", key), ("value", value), ("error", error), ("node", node.as_ref())];
     let extra = event.extra.iter().flatten().map(|(name, value)| (name.as_str(), value));
     for (name, value) in usual.into_iter().filter_map(|(name, it)| Some((name, it?))).chain(extra) {
-        out.push(',');
-        write_string(out, name)?;
-        out.push(':');
-        write_json(out, value)?;
+        write_field(out, name, value)?;
     }
     out.push_str("}\n");
     Ok(())

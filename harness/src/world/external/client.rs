@@ -262,8 +262,10 @@ impl CommandClient {
         }
         let (answer, line) = answer?;
         // After a failover, a process may stay connected to a node that refuses everything. But a
-        // new one may learn the leader from its first refusal.
-        let is_useless = answer.kind == Kind::Fail && !is_new && self.deployment.is_healed();
+        // new one may learn the leader from its first refusal, unless it exits.
+        let is_useless = answer.kind == Kind::Fail
+            && self.deployment.is_healed()
+            && (!is_new || timeout(REFUSED_FOR, running.process.0.wait()).await.is_ok());
         if answer.kind != Kind::Info && !is_useless {
             self.running.insert(node, running);
         }

@@ -27,6 +27,9 @@ use std::ops::RangeBounds;
 
 /// The maximum number of values that are sent again in one message.
 const RESENT_MAX: usize = 256;
+/// A follower that lacks this many chosen values gets the whole state. With one batch per
+/// heartbeat, it might never catch up.
+const BEHIND_MAX: usize = 2 * RESENT_MAX;
 
 /// The state of a member during phase 1.
 #[derive(Clone, Debug)]
@@ -199,8 +202,7 @@ impl<V: Data> Group<V> {
     pub(super) fn resend(&mut self, to: NodeId, first: Slot, last: Slot) {
         let base = self.base();
         let Role::Leader(leader) = &mut self.role else { return };
-        // With one batch per heartbeat, a follower that is far behind might never catch up.
-        if first <= base || first.plus(2 * RESENT_MAX) <= self.chosen {
+        if first <= base || first.plus(BEHIND_MAX) <= self.chosen {
             // A follower that returns answers many old heartbeats at once.
             if leader.states_sent.get(&to).is_none_or(|(lacked, _)| *lacked < first) {
                 leader.states_sent.insert(to, (first, self.timing.state_beats()));
