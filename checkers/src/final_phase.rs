@@ -153,7 +153,9 @@ pub(crate) const TOO_LATE: &str = "within the recovery time; if it is only slow,
 /// The final phase of one key.
 #[derive(Clone, Copy)]
 pub(crate) struct KeyPhase {
-    /// The last change of the key or the begin of the final phase, whichever came later.
+    /// The last change of the key.
+    change: Option<OpIndex>,
+    /// That or the begin of the final phase, whichever came later.
     pub(crate) over: Option<OpIndex>,
     /// The first later operation with the field `final?`, if such fields begin the final phase.
     pub(crate) from: Option<OpIndex>,
@@ -182,7 +184,7 @@ impl KeyPhase {
         let mut later = group.ops().filter(|op| Some(op.invoke.index) > over);
         let first = has_flags.then(|| later.find(is_final)).flatten();
         let mark = begin.filter(|_| !has_flags).map(|event| event.index);
-        KeyPhase { over, from: first.map(|op| op.invoke.index), has_flags, mark }
+        KeyPhase { change, over, from: first.map(|op| op.invoke.index), has_flags, mark }
     }
 
     /// Returns whether the last of the answered `reads` that counts is final only because the field
@@ -237,7 +239,16 @@ impl KeyPhase {
         let is_meant =
             |op: &OpView<'_>| is_final(op) || self.mark.is_some_and(|it| it < op.invoke.index);
         let early = group.ops().filter(|op| op.verb() == "read" && is_meant(op) && !is_late(op));
-        let early = early.filter(|op| !node(op).is_empty());
+        // A node whose last answer differed must be read again.
+        let last = group.ops().filter(|op| op.verb() == "read" && op.output().is_some());
+        let last: BTreeMap<_, _> = last.map(|op| (node(&op), op)).collect();
+        let differs = |op: &OpView<'_>| {
+            let is_other = |it: OpView<'_>| it.output().map(plain) != op.output().map(plain);
+            Some(op.invoke.index) > self.change
+                && reads().filter(counts).map(is_other).min() == Some(true)
+        };
+        let behind = last.into_values().filter(|op| !answered.contains(node(op)) && differs(op));
+        let early = early.chain(behind).filter(|op| !node(op).is_empty());
         let op = finals.chain(early).find(is_silent).filter(|_| !group.history().is_run())?;
         let has_answer = |it: OpView<'_>| it.process() == op.process() && counts(&it);
         if node(&op).is_empty() && reads().any(has_answer) {

@@ -112,8 +112,6 @@ impl<V: Data> Consensus for Raft<V> {
     type Timer = Timer;
 
     const HEARTBEAT: Timer = Timer::Heartbeat;
-    /// An election takes up to two timeouts.
-    const ELECTION_TIMEOUT_MAX_MS: u64 = 12_000;
 
     fn new(config: Config, timing: Timing, _: &mut Reader<'_>) -> Raft<V> {
         Raft {

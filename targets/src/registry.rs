@@ -387,7 +387,7 @@ mod tests {
             ("eventual", "anti-entropy-ms=600000", false),
             ("events", "gap-beats=400 positions=begin", true),
             ("events", "gap-beats=1000 positions=begin", false),
-            ("raft-kv", "election-timeout-ms=60000", false),
+            ("raft-kv", "election-timeout-ms=12000", false),
             ("paxos-kv", "election-timeout-ms=5000", true),
             ("paxos-kv", "election-timeout-ms=12000", false),
             ("shards", "patience-ms=10000", false),

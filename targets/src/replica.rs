@@ -164,7 +164,7 @@ impl<M: StateMachine, C: Consensus<Value = LogValue<M>>> Replica<M, C> {
         if !config.members.contains(&config.id) {
             return Err(format!("{} is not among the members", config.id));
         }
-        let timing = Timing::read(&mut options, C::ELECTION_TIMEOUT_MAX_MS)?;
+        let timing = Timing::read(&mut options)?;
         let mut node = Self {
             id: config.id,
             consensus: C::new(config.clone(), timing, &mut options),

@@ -116,7 +116,7 @@ struct Converge {
     /// When the first answer came.
     began: Option<Nanos>,
     /// Once a node has gone back from a complete answer: the nanoseconds until the last incomplete
-    /// one. The answers must then stay right for as long, or the reads would just end by luck.
+    /// one. The answers must then stay right for as long, or the reads would just end by chance.
     unsettled: u64,
 }
 

@@ -139,12 +139,11 @@ impl<'a> Queue<'a> {
                 }
                 "dequeue" => queue.dequeue(op, value),
                 "drain" => queue.drain(op, value, findings),
-                _ if op.outcome == EventType::Fail => refused = refused.max(Some(end(&op))),
                 _ if op.outcome == EventType::Ok => queue.redriven = queue.redriven.max(op.end()),
-                _ => queue.redriven = Some(OpIndex::NEVER),
+                _ => refused = refused.max(Some(op.end().unwrap_or(op.invoke.index))),
             }
         }
-        // If the last `redrive` failed, the dead letters have not returned.
+        // If the last `redrive` did not succeed, the dead letters may not have returned.
         queue.redriven =
             if refused > queue.redriven { Some(OpIndex::NEVER) } else { queue.redriven };
         for (op, value) in unclear {

@@ -10,6 +10,7 @@ use crate::terminal::output::is_same;
 use crate::usage::{file_error, usage_error, usage_error_from};
 use anyhow::{Context, Result, ensure};
 use flate2::bufread::MultiGzDecoder;
+use quorate_checkers::ambiguity;
 use quorate_checkers::format::{self, Format};
 use quorate_checkers::history::jsonl::LINE_MAX;
 use quorate_checkers::history::{
@@ -66,6 +67,11 @@ impl LoadedHistory {
 
     /// Returns why no model can be decided, if the argument of an operation is missing.
     pub fn unclear(&self) -> Option<String> {
+        let misnamed = || self.plan.is_none().then(|| ambiguity::misnamed_field(&self.history))?;
+        self.missing_argument().or_else(misnamed)
+    }
+
+    fn missing_argument(&self) -> Option<String> {
         // The reader marks such a history, so others need no pass over their operations.
         self.history.events().first()?.field("excerpt")?;
         let op = without_argument(&self.history)?;

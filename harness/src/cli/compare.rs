@@ -266,7 +266,8 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         let shared = first.as_ref().filter(|_| own > 0).map(|it| plans::Nodes::Count(it.1));
         run_options.nodes = args.options.nodes.clone().or(shared);
         let before = revealed_options(&plans);
-        let (plan, file) = plan(configuration, run_options.clone(), args.sim)?;
+        let (plan, file) =
+            plan(configuration, run_options.clone(), args.sim).map_err(|it| of_target(name, it))?;
         ensure!(revealed_options(&plans) == before, usage_error(TWO_SECRETS));
         run_options.seed = Some(plan.seed.0);
         run_options.nemesis_min = Some(plan.nemesis_min);
@@ -289,12 +290,15 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
     let run = |(mut plan, file): (Plan, _)| {
         plan.workload_options = all.iter().cloned().chain(plan.workload_options).collect();
         let target = plan.target.clone();
-        Run::new(plan, file).map_err(|error| {
-            let names_it = error.to_string().starts_with(&target);
-            if names_it { error } else { error.context(format!("cannot run {target}")) }
-        })
+        Run::new(plan, file).map_err(|error| of_target(&target, error))
     };
     plans.into_iter().map(run).collect()
+}
+
+/// Adds the name of a target to its error, unless that begins with it.
+fn of_target(name: &str, error: anyhow::Error) -> anyhow::Error {
+    let has_name = error.to_string().starts_with(name);
+    if has_name { error } else { error.context(format!("cannot run {name}")) }
 }
 
 /// Returns the values of all target options, with their passwords.

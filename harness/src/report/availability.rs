@@ -24,8 +24,8 @@ const USUAL_GAPS_MIN: u64 = 10;
 const GAP_MIN_NS: u64 = 50_000_000;
 /// The height of a lane.
 const LANE: f64 = 18.0;
-/// The maximum number of nodes in the plot: the largest cluster of a target file.
-const NODES_MAX: usize = 25;
+/// The maximum number of nodes in the plot: the largest cluster that Quorate starts.
+const NODES_MAX: usize = 100;
 
 /// The maximum number of windows in a lane; the longest ones are shown.
 const GAPS_MAX: usize = 200;
@@ -100,10 +100,10 @@ fn lanes(history: &History, end: u64) -> Vec<Lane> {
             nodes.entry(node).or_insert_with(none).add(at, is_answer);
         }
     }
-    let mut nodes: Vec<(&str, Answers)> = nodes.into_iter().take(NODES_MAX).collect();
+    let mut nodes: Vec<(&str, Answers)> = nodes.into_iter().collect();
     // n10 comes after n9.
     nodes.sort_by_key(|(name, _)| (name.len(), *name));
-    let named = std::iter::once(("any node", all)).chain(nodes);
+    let named = std::iter::once(("any node", all)).chain(nodes.into_iter().take(NODES_MAX));
     named.map(|(name, answers)| Lane { name: name.to_owned(), gaps: answers.gaps(end) }).collect()
 }
 

@@ -209,11 +209,14 @@ fn a_new_process_may_fail_its_first_operation() {
 #[test]
 fn a_client_that_exits_after_a_refusal_has_not_crashed() {
     let client = r#"while read -r next; do
-        [ -e down ] && echo '{"type":"fail","error":"connection refused"}' && exit
+        [ -e down ] && echo '{"type":"fail","error":"connection refused"}' && exec sleep DELAY
         case $next in *probe*) ;; *) : > down;; esac
         echo '{"type":"ok","value":null}'; done"#;
-    let (_folder, code, stderr) = run_with(client, "recovery = 1", "-t 300ms -c 1");
-    assert_eq!(code, Some(1), "{stderr}");
+    for delay in ["0", "0.3"] {
+        let client = client.replace("DELAY", delay);
+        let (_folder, code, stderr) = run_with(&client, "recovery = 1", "-t 300ms -c 1");
+        assert_eq!(code, Some(1), "{delay}: {stderr}");
+    }
 }
 
 /// Only new processes work, and there are more old ones than the final phase has attempts.

@@ -325,7 +325,7 @@ fn failures_before_the_cluster_is_ready_are_found() {
 /// late, it is not replaced in time.
 #[test]
 fn missing_recovery_is_a_separate_failure() {
-    let options = [("election-timeout-ms".to_owned(), "12000".to_owned())];
+    let options = [("election-timeout-ms".to_owned(), "5000".to_owned())];
     let fixed = FixedParameters {
         nodes: Some(3),
         faults: Some(vec![FaultKind::Kill]),
@@ -333,15 +333,18 @@ fn missing_recovery_is_a_separate_failure() {
         target_options: options.into(),
         ..fixed(&[])
     };
-    let plan = |recovery| {
-        let mut plan = random_plan(&fixed, Seed(1)).unwrap();
+    let plan = |seed, recovery| {
+        let mut plan = random_plan(&fixed, Seed(seed)).unwrap();
         nemesis::aim_at_leaders(&mut plan.schedule);
         plan.limits.recovery = Duration::from_secs(recovery);
+        plan.limits.startup = plan.limits.recovery;
         plan
     };
-    assert_eq!(carry_out(&plan(60), Detail::Digest).unwrap().failure(), None, "it recovers");
+    let failure_of = |plan| carry_out(&plan, Detail::Digest).unwrap().failure();
+    let seed = (1..40).find(|seed| failure_of(plan(*seed, 1)).is_some()).unwrap();
+    assert_eq!(failure_of(plan(seed, 60)), None, "it recovers");
 
-    let hasty = plan(5);
+    let hasty = plan(seed, 1);
     let trial = carry_out(&hasty, Detail::Digest).unwrap();
     let failure = trial.failure().unwrap();
     assert_eq!(failure.reason, "unavailable-after-heal");

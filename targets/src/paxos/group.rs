@@ -138,9 +138,6 @@ impl<V: Data> Consensus for Group<V> {
     type Timer = GroupTimer;
 
     const HEARTBEAT: GroupTimer = GroupTimer::Heartbeat;
-    /// A ballot takes up to two timeouts. One may fail because its round is too low, and another
-    /// because the candidate must first fetch a snapshot.
-    const ELECTION_TIMEOUT_MAX_MS: u64 = 5000;
 
     fn new(config: Config, timing: Timing, options: &mut Reader<'_>) -> Group<V> {
         let members = config.members.len();

@@ -28,8 +28,6 @@ pub trait Consensus: Clone + Debug + Send + 'static {
 
     /// The timer of the leader's heartbeats.
     const HEARTBEAT: Self::Timer;
-    /// The longest election timeout with which an election fits into the final phase of a run.
-    const ELECTION_TIMEOUT_MAX_MS: u64;
 
     /// Creates a member without any records, and reads its options.
     fn new(config: Config, timing: Timing, options: &mut Reader<'_>) -> Self;
@@ -100,6 +98,11 @@ pub enum Action<C: Consensus> {
     Deposed,
 }
 
+/// The longest election timeout with which an election fits into the final phase of a run. An
+/// attempt takes up to two timeouts. One may fail because its term or ballot is too low, and in
+/// Paxos another, because the candidate must first fetch a snapshot.
+const ELECTION_MAX_MS: u64 = 5000;
+
 /// The timing of a protocol, equal at all members.
 #[derive(Clone, Copy, Debug)]
 pub struct Timing {
@@ -111,9 +114,9 @@ pub struct Timing {
 }
 
 impl Timing {
-    pub(super) fn read(options: &mut Reader<'_>, max_ms: u64) -> Result<Timing, String> {
+    pub(super) fn read(options: &mut Reader<'_>) -> Result<Timing, String> {
         let election_timeout =
-            Duration::from_millis(options.number("election-timeout-ms", 300, 1..=max_ms));
+            Duration::from_millis(options.number("election-timeout-ms", 300, 1..=ELECTION_MAX_MS));
         let heartbeat = Duration::from_millis(options.positive("heartbeat-ms", 50));
         if heartbeat >= election_timeout {
             return Err("option `heartbeat-ms` must be below `election-timeout-ms`".to_owned());

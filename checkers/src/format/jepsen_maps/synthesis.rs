@@ -95,11 +95,7 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses
         ("add" | "insert" | "remove" | "delete" | "contains", [item, Value::Bool(_)]) => {
             item.clone()
         }
-        ("acquire" | "lock", _)
-            if completion.kind == EventType::Fail && *value == Value::Bool(false) =>
-        {
-            Value::Null
-        }
+        ("acquire" | "lock", _) if *value == Value::Bool(false) => Value::Null,
         ("contains", _) if matches!(value, Value::Bool(_)) => Value::Null,
         // A status does not show which element was removed. That matters unless none was.
         ("remove" | "delete", _) if *value == Value::Bool(true) => Value::Null,

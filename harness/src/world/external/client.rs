@@ -96,6 +96,8 @@ pub struct CommandClient {
     patience: Duration,
     /// The longest time in which a new process has answered.
     startup: Option<Duration>,
+    /// Whether the last answer of any process was `fail`.
+    was_refused: bool,
     is_ready: bool,
 }
 
@@ -224,6 +226,7 @@ impl CommandClient {
             probe,
             running: BTreeMap::new(),
             unready: None,
+            was_refused: false,
             is_ready: true,
         }
     }
@@ -263,7 +266,8 @@ impl CommandClient {
         let (answer, line) = answer?;
         // After a failover, a process may stay connected to a node that refuses everything. But a
         // new one may learn the leader from its first refusal, unless it exits.
-        let is_useless = answer.kind == Kind::Fail
+        self.was_refused = answer.kind == Kind::Fail;
+        let is_useless = self.was_refused
             && self.deployment.is_healed()
             && (!is_new || timeout(REFUSED_FOR, running.process.0.wait()).await.is_ok());
         if answer.kind != Kind::Info && !is_useless {
@@ -350,7 +354,7 @@ impl Caller for CommandClient {
         let answer = match self.unready.take() {
             Some((_, error)) => self.failed(job, &error, false),
             None => self.try_call(&job).await.unwrap_or_else(|why| match why {
-                CommandError::Exited(status) if is_new && is_healed => {
+                CommandError::Exited(status) if is_new && is_healed && !self.was_refused => {
                     self.failed(job, &CommandError::Crashed(status), true)
                 }
                 why => self.failed(job, &why, true),
