@@ -2,13 +2,12 @@
 
 use crate::final_phase::{key_text, of_key};
 use crate::findings::missing_argument;
-use crate::history::{ADDS, ASKS, EventType, EventView, History, OpIndex, OpView, TAKES};
+use crate::history::{ADDS, ASKS, EventType, History, OpIndex, OpView, TAKES};
 use crate::invariants::{encoded_change, feed, is_log, polled_values};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
 use crate::verdict::Anomaly;
 use crate::{linearizable, recovery};
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
 
@@ -45,37 +44,6 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| encoded_change(history))
         .or_else(|| may_have_batches(history).then(|| BATCHES.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
-}
-
-/// The fields of an event, each with the names that people use instead, in any case.
-const MISNAMED: [(&str, &str); 2] =
-    [("value", "arg args data input output result ret v val value"), ("key", "k key")];
-
-/// Returns why no verdict is possible if the values or keys seem to be in another field. They would
-/// count as `null`, so any read would be right.
-pub fn misnamed_field(history: &History) -> Option<String> {
-    history.may_have_fields().then_some(())?;
-    let events = || history.ops().flat_map(|op| [Some(op.invoke), op.complete]).flatten();
-    MISNAMED.iter().find_map(|&(field, others)| {
-        let has_field = |it: &EventView<'_>| {
-            if field == "key" { it.key().is_some() } else { !it.value().is_null() }
-        };
-        let complete =
-            LazyCell::new(|| events().filter(has_field).map(EventView::f).collect::<BTreeSet<_>>());
-        let counts = |it: &EventView<'_>| matches!(it.kind(), EventType::Invoke | EventType::Ok);
-        events().filter(counts).find_map(|event| {
-            let mut names = event.extra().iter().filter(|it| !it.1.is_null()).map(|it| &it.0);
-            let name =
-                names.find(|name| others.split(' ').any(|it| name.eq_ignore_ascii_case(it)))?;
-            let f = event.f();
-            (!complete.contains(f)).then(|| {
-                format!(
-                    "No {f} has a `{field}`, but one has the field `{name}`. Rename that field to \
-                 `{field}`, or remove it"
-                )
-            })
-        })
-    })
 }
 
 const ROWS: &str = "Changes returned rows with one item, and the history may be right if these are \

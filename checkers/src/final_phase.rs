@@ -242,8 +242,10 @@ impl KeyPhase {
         // A node whose last answer differed must be read again.
         let last = group.ops().filter(|op| op.verb() == "read" && op.output().is_some());
         let last: BTreeMap<_, _> = last.map(|op| (node(&op), op)).collect();
+        let is_empty = |it: &Value| it.is_null() || *it == 0.into() || it.as_items() == Some(&[]);
+        let contents = |op: &OpView<'_>| op.output().filter(|it| !is_empty(it)).map(plain);
         let differs = |op: &OpView<'_>| {
-            let is_other = |it: OpView<'_>| it.output().map(plain) != op.output().map(plain);
+            let is_other = |it: OpView<'_>| contents(&it) != contents(op);
             Some(op.invoke.index) > self.change
                 && reads().filter(counts).map(is_other).min() == Some(true)
         };

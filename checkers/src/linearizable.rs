@@ -52,7 +52,7 @@ pub use kind::ModelKind;
 pub use longest_prefix::longest_prefix;
 pub use minimize::{minimize, original};
 pub(crate) use objects::{crashed_if_false, falling_tokens, outcome, unclear_tokens};
-pub use options::{Options, Span, Unknown};
+pub use options::{Options, Unknown};
 pub use precedence::{Chain, NoOrder, NoPrecedence, Precedence, PrecedenceEdge};
 pub use register::refusal;
 pub(crate) use register::{linearizable_by_zones, no_other_value, old_and_new};

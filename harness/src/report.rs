@@ -17,7 +17,7 @@
 mod anomalies;
 mod arrows;
 mod availability;
-mod axis;
+pub(crate) mod axis;
 mod causes;
 mod clocks;
 mod columns;

@@ -115,7 +115,7 @@ pub(super) fn draft(
         }
         other => return Err(syntax(format!("expected a map, found {}", other.kind()))),
     };
-    let (mut kind, mut f, mut node) = (None, None, Value::Null);
+    let (mut kind, mut f, mut node, mut has_value) = (None, None, Value::Null, false);
     let mut draft = Draft::new(at, EventType::Invoke, names.get("txn"));
     for (field, value) in pairs {
         let Some(field) = field.as_str() else {
@@ -134,7 +134,7 @@ pub(super) fn draft(
             "f" if !value.is_null() => f = Some(value),
             "index" | "process" | "f" => {}
             "key" => draft.key = Some(value),
-            "value" => draft.value = value,
+            "value" => (draft.value, has_value) = (value, true),
             "error" => draft.error = Some(value).filter(|error| !error.is_null()),
             "node" => node = value,
             other => draft.extra.push((names.get(other), value)),
@@ -147,6 +147,9 @@ pub(super) fn draft(
         draft.node = fields::node(&node, names)?;
     }
     draft.kind = kind.ok_or(ReadErrorKind::Missing { field: "type", expected: TYPE })?;
+    if draft.process != Some(Process::Nemesis) {
+        fields::check_names(draft.kind, [draft.key.is_some(), has_value], &draft.extra)?;
+    }
     match f {
         Some(f) => draft.f = operation_name(&f, draft.process, names)?,
         None if micro_ops(&draft.value).is_some() => {

@@ -16,6 +16,29 @@ pub(crate) const TYPE: &str = "invoke, ok, fail or info";
 pub(crate) const F: &str = "the operation's name, a string";
 const NODE: &str = "a node's name or number";
 
+/// The optional fields, each with the names that people use instead, in any case.
+const MISNAMED: [(&str, &str); 2] = [
+    ("key", "k key"),
+    ("value", "arg args data input output res response result ret return v val value values"),
+];
+
+/// Refuses an invocation or a result whose key or value seems to be in one of its `extra` fields.
+/// It would count as `null`, so any read might be right.
+pub(crate) fn check_names(
+    kind: EventType,
+    has_key_and_value: [bool; 2],
+    extra: &[(Name, Value)],
+) -> Result<(), ReadErrorKind> {
+    for (name, _) in extra.iter().filter(|_| matches!(kind, EventType::Invoke | EventType::Ok)) {
+        for ((field, others), has_field) in MISNAMED.into_iter().zip(has_key_and_value) {
+            if !has_field && others.split(' ').any(|it| name.eq_ignore_ascii_case(it)) {
+                return Err(ReadErrorKind::Misnamed(field, name.to_string()));
+            }
+        }
+    }
+    Ok(())
+}
+
 pub(crate) fn index(value: &Value) -> Result<u32, ReadErrorKind> {
     let index = value.as_int().and_then(|n| u32::try_from(n).ok());
     index.filter(|n| *n < u32::MAX).ok_or_else(|| wrong("index", INDEX, value))

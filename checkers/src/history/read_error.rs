@@ -77,6 +77,9 @@ pub enum ReadErrorKind {
         /// A description of the expected value.
         expected: &'static str,
     },
+    /// An optional field is missing, and another seems to take its place.
+    #[error("field `{0}` is missing: rename `{1}` if that is it, or else add `{0}` with null")]
+    Misnamed(&'static str, String),
     /// A field, or a key of a map in its value, occurs twice.
     #[error("duplicate field `{field}`")]
     Duplicate {

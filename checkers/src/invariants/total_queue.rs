@@ -140,7 +140,7 @@ impl<'a> Queue<'a> {
                 "dequeue" => queue.dequeue(op, value),
                 "drain" => queue.drain(op, value, findings),
                 _ if op.outcome == EventType::Ok => queue.redriven = queue.redriven.max(op.end()),
-                _ => refused = refused.max(Some(op.end().unwrap_or(op.invoke.index))),
+                _ => refused = refused.max(Some(end(&op))),
             }
         }
         // If the last `redrive` did not succeed, the dead letters may not have returned.

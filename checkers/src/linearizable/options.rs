@@ -1,8 +1,7 @@
 //! The budget of a check, and the reasons why a check can end without a verdict.
 
-use super::describe::millis;
 use super::variant::Variant;
-use crate::history::{History, Nanos};
+use crate::history::History;
 
 /// Limits and settings of a check. All limits apply to the whole check, not to each key.
 #[derive(Clone, Copy)]
@@ -81,21 +80,8 @@ pub enum Unknown {
     #[error("{0}")]
     Input(String),
     /// A part of the history could not be decided, for this reason.
-    #[error("{}", in_segment(.0))]
-    Segment(Box<(Span, Unknown)>),
-}
-
-/// A part of a history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Span {
-    /// The position at which its first operation begins: an event index, or any other number.
-    pub first: u64,
-    /// The position at which its last operation ends.
-    pub last: u64,
-    /// The number of its operations.
-    pub calls: usize,
-    /// The times at which it begins and ends, if positions are indices of a recorded history.
-    pub times: Option<(Nanos, Nanos)>,
+    #[error("{1}, in {0}")]
+    Segment(String, Box<Unknown>),
 }
 
 impl Unknown {
@@ -103,14 +89,8 @@ impl Unknown {
     pub(crate) fn is_over_budget(&self) -> bool {
         match self {
             Unknown::Steps(_) | Unknown::Bytes(_) => true,
-            Unknown::Segment(part) => part.1.is_over_budget(),
+            Unknown::Segment(_, why) => why.is_over_budget(),
             _ => false,
         }
     }
-}
-
-fn in_segment((span, why): &(Span, Unknown)) -> String {
-    let Span { first, last, calls, times } = *span;
-    let times = times.map(|(from, to)| format!(" ({} to {})", millis(from), millis(to)));
-    format!("{why}, in the {calls} operations from {first} to {last}{}", times.unwrap_or_default())
 }

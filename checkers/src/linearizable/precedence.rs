@@ -92,14 +92,9 @@ pub enum NoPrecedence {
         /// The event that invoked the later write.
         at: OpIndex,
     },
-    /// An operation is neither a read nor a write.
-    #[error("the operation {f} at index {at} is neither a read nor a write of a register")]
-    Other {
-        /// The name of the operation.
-        f: String,
-        /// The event that invoked it.
-        at: OpIndex,
-    },
+    /// This event invoked a compare-and-set.
+    #[error("the operation cas at index {0} is neither a read nor a write of a register")]
+    Other(OpIndex),
     /// An operation is malformed.
     #[error("{0}")]
     Malformed(Unknown),
@@ -147,7 +142,7 @@ impl Precedence {
         for (index, call) in (0..).zip(&register.calls) {
             let at = OpIndex(call.invoke - 1);
             let (Action::Read(value) | Action::Write(value)) = call.action else {
-                return Err(NoPrecedence::Other { f: "cas".into(), at });
+                return Err(NoPrecedence::Other(at));
             };
             let (chain, zone) = &mut all[value as usize];
             if call.action == Action::Read(value) {

@@ -198,16 +198,11 @@ impl Model for Semaphore {
     }
 
     fn step(&self, permits: &u64, input: &PermitInput, taken: Option<&bool>) -> Option<u64> {
-        match (input, taken) {
-            (PermitInput::Release(count), _) => permits.checked_add(u64::from(*count)),
-            (PermitInput::Acquire(count), taken) => {
-                match (permits.checked_sub(u64::from(*count)), taken) {
-                    (Some(left), Some(true) | None) => Some(left),
-                    (None, Some(false) | None) => Some(*permits),
-                    (Some(_), Some(false)) | (None, Some(true)) => None,
-                }
-            }
-        }
+        let left = match *input {
+            PermitInput::Release(count) => return permits.checked_add(count.into()),
+            PermitInput::Acquire(count) => permits.checked_sub(count.into()),
+        };
+        taken.is_none_or(|taken| *taken == left.is_some()).then_some(left.unwrap_or(*permits))
     }
 
     fn effect(&self, input: &PermitInput, taken: Option<&bool>) -> Effect {

@@ -100,9 +100,12 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
     }
     if replay.count == 0 && (replay.unsure > 0 || (sessions && times.missing > 0)) {
         let registers = ReadsFrom::new(&table);
-        if let Err((id, fact)) = rewind(&registers, &times, sessions) {
+        if let Err(misfit) = rewind(&registers, &times, sessions) {
+            let certain = registers.without_ambiguous_reads();
+            let certain = rewind(&ReadsFrom::new(&certain), &times, sessions).err();
+            let (is_certain, (id, fact)) = (certain.is_some(), certain.unwrap_or(misfit));
             let but = format!("{} {fact}, but", table.name(id));
-            if registers.ambiguous() > 0 {
+            if !is_certain {
                 let why = "values repeat, and no order of the commits was found that explains it";
                 return CheckerReport::unknown(format!("{but} {why}."));
             }

@@ -127,7 +127,7 @@ fn missing_precedence_is_explained() {
     let error = precedence(&twice, None).unwrap_err();
     std::assert_matches!(error, NoPrecedence::Repeated { .. });
     let cas = read(&pair(r#""f":"cas","value":[1,2]"#, 0));
-    std::assert_matches!(precedence(&cas, None), Err(NoPrecedence::Other { .. }));
+    std::assert_matches!(precedence(&cas, None), Err(NoPrecedence::Other(_)));
     std::assert_matches!(
         precedence(&read(&pair(r#""f":"pop""#, 0)), None),
         Err(NoPrecedence::Malformed(_))

@@ -10,7 +10,6 @@ use crate::terminal::output::is_same;
 use crate::usage::{file_error, usage_error, usage_error_from};
 use anyhow::{Context, Result, ensure};
 use flate2::bufread::MultiGzDecoder;
-use quorate_checkers::ambiguity;
 use quorate_checkers::format::{self, Format};
 use quorate_checkers::history::jsonl::LINE_MAX;
 use quorate_checkers::history::{
@@ -67,11 +66,9 @@ impl LoadedHistory {
 
     /// Returns why no model can be decided, if the argument of an operation is missing.
     pub fn unclear(&self) -> Option<String> {
-        let misnamed = || self.plan.is_none().then(|| ambiguity::misnamed_field(&self.history))?;
-        self.missing_argument().or_else(misnamed)
-    }
-
-    fn missing_argument(&self) -> Option<String> {
+        if has_no_values(&self.history) {
+            return Some("No operation has a value. Record it in the field `value`".to_owned());
+        }
         // The reader marks such a history, so others need no pass over their operations.
         self.history.events().first()?.field("excerpt")?;
         let op = without_argument(&self.history)?;
@@ -551,13 +548,24 @@ fn leniently(
     Ok(loaded)
 }
 
+/// Checks whether all operations are reads and writes of `null`, and a write has other fields.
+fn has_no_values(history: &History) -> bool {
+    let is_null = |op: OpView<'_>| op.input().is_null() && op.output().is_none_or(Value::is_null);
+    history.ops().all(|op| matches!(op.f().as_str(), "read" | "write") && is_null(op))
+        && history.ops().any(|op| op.f().as_str() == "write" && !op.invoke.extra().is_empty())
+}
+
 /// Returns an operation that lacks its invocation, and whose completion does not show its argument.
 fn without_argument(history: &History) -> Option<OpView<'_>> {
     let is_feed = feed::is_feed(history);
-    let is_plain_lock = history.ops().all(|op| op.verb() != "acquire" || op.input().is_null());
+    let acquired = || history.ops().filter(|op| op.verb() == "acquire").map(|op| op.input());
+    let is_plain_lock = acquired().all(Value::is_null);
+    // The holder of a refused acquire does not matter, but its number of permits does.
+    let has_permits = acquired().any(Value::is_number);
     history.ops().filter(|op| op.outcome != EventType::Fail).find(|op| {
         let needs_none = match op.verb() {
             "add" => op.output().is_some_and(|sum| !sum.is_null()),
+            "acquire" if !has_permits && op.output() == Some(&Value::Bool(false)) => true,
             "acquire" | "release" => is_plain_lock,
             "poll" => !is_feed,
             verb => ASKS.contains(&verb),

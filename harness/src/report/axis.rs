@@ -142,7 +142,7 @@ pub(super) fn plot(last: &Frame, title: &str, body: &Html) -> Html {
 }
 
 /// Formats a coordinate with at most two decimals.
-pub(super) fn n(value: f64) -> String {
+pub(crate) fn n(value: f64) -> String {
     let text = format!("{value:.2}");
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }

@@ -18,14 +18,12 @@ pub use file::lose_unsynced;
 pub(super) use file::{Barrier, JournalFile, Storage, open};
 
 use crate::erased::{Data, Payload};
-use serde::{Deserialize, Serialize};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 /// The behaviour of `Sync`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Disk {
     /// Waits until the device has stored the data, as a database should.
     #[default]
@@ -37,61 +35,21 @@ pub enum Disk {
 /// The reason why the journal cannot be used.
 #[derive(Debug, Error)]
 pub enum JournalError {
-    /// The directory cannot be created or locked.
-    #[error("the data directory {} cannot be used; is it writable?", dir.display())]
-    Dir {
-        /// The directory.
-        dir: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
-    /// Another process uses the directory.
-    #[error(
-        "another process uses the data directory {}; stop it, or choose another directory",
-        dir.display()
-    )]
-    Locked {
-        /// The directory.
-        dir: PathBuf,
-    },
-    /// A read, write or sync failed.
-    #[error("the journal {} cannot be read or written; the node stops", file.display())]
-    Io {
-        /// The file.
-        file: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
-    /// The file is not the journal of this node, or a record is damaged although intact ones
-    /// follow.
+    /// A read, write or sync failed, or an intact record cannot be parsed.
     #[error("{0}")]
-    Damaged(String),
-    /// An intact record cannot be parsed as one of this target.
-    #[error(
-        "record {record} of the journal {}, at offset {offset}, is intact, but this version \
-         cannot read it; start the version that wrote it, or delete the data directory",
-        file.display()
-    )]
-    Record {
-        /// The file.
-        file: PathBuf,
-        /// The number of the record, from 0.
-        record: usize,
-        /// The offset of its payload in bytes.
-        offset: usize,
-        /// The cause.
-        source: serde_json::Error,
-    },
+    Failed(String, #[source] io::Error),
+    /// The directory is locked, the file is foreign or damaged, or a record is too large.
+    #[error("{0}")]
+    Refused(String),
     /// A record cannot be serialized.
     #[error("a record cannot be serialized as JSON")]
     Encode(#[from] serde_json::Error),
-    /// A record exceeds the maximum size.
-    #[error(
-        "a record of {0} bytes exceeds the maximum of {max} bytes, so the node has more data \
-         than a bundled database can hold",
-        max = format::RECORD_BYTES_MAX
-    )]
-    TooLarge(usize),
+}
+
+fn io_error(file: &Path, source: io::Error) -> JournalError {
+    let file = file.display();
+    let what = format!("the journal {file} cannot be read or written; the node stops");
+    JournalError::Failed(what, source)
 }
 
 /// An open journal.
@@ -135,7 +93,7 @@ impl<S: Storage> Journal<S> {
             put(&mut bytes, &*record)?;
         }
         let replaced = self.storage.replace(&bytes, self.disk);
-        let barrier = replaced.map_err(|source| self.io_error(source))?;
+        let barrier = replaced.map_err(|source| io_error(&self.path, source))?;
         self.dirty = false;
         self.run_barrier(barrier).await
     }
@@ -145,7 +103,7 @@ impl<S: Storage> Journal<S> {
         if self.buffer.is_empty() {
             return Ok(());
         }
-        self.storage.write(&self.buffer).map_err(|source| self.io_error(source))?;
+        self.storage.write(&self.buffer).map_err(|source| io_error(&self.path, source))?;
         self.buffer.clear();
         self.dirty = true;
         Ok(())
@@ -159,18 +117,18 @@ impl<S: Storage> Journal<S> {
                 .await
                 .unwrap_or_else(|panic| Err(io::Error::other(panic))),
         };
-        done.map_err(|source| self.io_error(source))
-    }
-
-    fn io_error(&self, source: io::Error) -> JournalError {
-        JournalError::Io { file: self.path.clone(), source }
+        done.map_err(|source| io_error(&self.path, source))
     }
 }
 
 fn put(bytes: &mut Vec<u8>, record: &dyn Data) -> Result<(), JournalError> {
     let payload = record.to_json()?;
-    if payload.len() > format::RECORD_BYTES_MAX {
-        return Err(JournalError::TooLarge(payload.len()));
+    let (size, max) = (payload.len(), format::RECORD_BYTES_MAX);
+    if size > max {
+        return Err(JournalError::Refused(format!(
+            "a record of {size} bytes exceeds the maximum of {max} bytes, so the node has more \
+             data than a bundled database can hold"
+        )));
     }
     format::put(bytes, &payload);
     Ok(())

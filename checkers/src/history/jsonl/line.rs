@@ -25,6 +25,9 @@ pub(super) fn parse<'a>(
     let mut fields = Fields { end, ..Fields::default() };
     fields.object(scanner, names)?;
     let missing = |field, expected| ReadErrorKind::Missing { field, expected };
+    if let Some(kind) = fields.kind.filter(|_| fields.process != Some(Process::Nemesis)) {
+        fields::check_names(kind, [fields.key.is_some(), fields.value.is_some()], &fields.extra)?;
+    }
     Ok(Some(Event {
         index: fields.index.map_or(ABSENT, OpIndex),
         time: fields.time.ok_or_else(|| missing("time", TIME))?,

@@ -18,11 +18,11 @@ use super::segments::{Segment, cut};
 use super::versions::{Versions, installs, leaves, observes, rename};
 use super::zones::{Clusters, Conflict};
 use super::{by_zones, refused};
-use crate::history::{EventType, EventView};
+use crate::history::{EventType, OpIndex};
 use crate::linearizable::Outcome;
-use crate::linearizable::describe::describe;
+use crate::linearizable::describe::{describe, millis};
 use crate::linearizable::key::{Algorithm, KeyContext, KeyReport, decided, worst};
-use crate::linearizable::options::{Span, Unknown};
+use crate::linearizable::options::Unknown;
 use crate::linearizable::search::search;
 use crate::model::Register;
 use crate::verdict::Anomaly;
@@ -68,8 +68,13 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
         if cut {
             report.algorithm = Algorithm::SegmentSearch;
             if let Outcome::Unknown(why) = report.outcome {
-                let part = Box::new((span(context, register, segment), why));
-                report.outcome = Outcome::Unknown(Unknown::Segment(part));
+                let ((first, last), calls) = (span(register, segment), segment.calls.len());
+                let time = |index| millis(context.history.event(OpIndex(index)).time());
+                let mut part = format!("the {calls} operations from {first} to {last}");
+                if context.history.has_times() {
+                    part = format!("{part} ({} to {})", time(first), time(last));
+                }
+                report.outcome = Outcome::Unknown(Unknown::Segment(part, Box::new(why)));
             } else if let Some(anomaly) = &mut report.anomaly {
                 mark(context, register, segment, anomaly);
             }
@@ -242,19 +247,13 @@ fn part<'a>(register: &RegisterCalls<'a>, segment: &Segment) -> RegisterCalls<'a
     RegisterCalls { calls, values }
 }
 
-/// Returns the position of a segment in the history.
-fn span(context: &KeyContext<'_, '_>, register: &RegisterCalls<'_>, segment: &Segment) -> Span {
+/// Returns the indices of the first and the last event of a segment.
+fn span(register: &RegisterCalls<'_>, segment: &Segment) -> (u32, u32) {
     let done = segment.calls.iter().map(|index| &register.calls[*index as usize]);
     let done = || done.clone().filter(|call| call.complete != OPEN);
     let first = done().map(|call| call.invoke).min().unwrap_or(1) - 1;
     let last = done().map(|call| call.complete).max().unwrap_or(1) - 1;
-    let time = |index: u32| context.history.events().get(index as usize).map(EventView::time);
-    Span {
-        first: u64::from(first),
-        last: u64::from(last),
-        calls: segment.calls.len(),
-        times: time(first).zip(time(last)).filter(|_| context.history.has_times()),
-    }
+    (first, last)
 }
 
 /// Adds to an anomaly the segment in which it is, and why the segment starts with its value.
@@ -264,7 +263,7 @@ fn mark(
     segment: &Segment,
     anomaly: &mut Anomaly,
 ) {
-    let span = span(context, register, segment);
+    let (first, last) = span(register, segment);
     let value = register.values[segment.start as usize];
     let pivot = segment.pivot.map(|index| register.calls[index as usize].op as usize);
     let pivot = pivot.map(|op| context.op(op));
@@ -279,9 +278,9 @@ fn mark(
         anomaly.explanation = reworded.replace("at the start,", "at that point,") + &text;
     }
     let segment = json!({
-        "first": span.first,
-        "last": span.last,
-        "operations": span.calls,
+        "first": first,
+        "last": last,
+        "operations": segment.calls.len(),
         "starts_with": serde_json::Value::from(value),
         "forced_by": pivot.map(|pivot| pivot.invoke.index.0),
     });

@@ -9,7 +9,7 @@ use super::service::{Outage, Service};
 use super::text::{share_words, shares};
 use super::{Comparison, TableRow};
 use crate::checking::headline::{satisfies, violates};
-use crate::report::document;
+use crate::report::{axis::n, document};
 use crate::text;
 use maud::{Html, html};
 use quorate_checkers::models::Model;
@@ -227,11 +227,6 @@ fn mark(valid: Option<Valid>) -> &'static str {
         Some(Valid::False) => "✗",
         _ => "?",
     }
-}
-
-/// Formats a coordinate.
-fn n(at: f64) -> String {
-    format!("{at:.1}")
 }
 
 fn reasons(comparison: &Comparison) -> Html {

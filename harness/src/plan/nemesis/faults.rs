@@ -40,11 +40,6 @@ macro_rules! faults {
                 match self { $(FaultKind::$kind => <$fault>::EVENTS),+ }
             }
 
-            /// Returns the kind whose random choices it repeats if a run has only one of the two.
-            pub(super) fn same_draws_as(self) -> &'static str {
-                match self { $(FaultKind::$kind => <$fault>::SAME_DRAWS_AS),+ }
-            }
-
             /// Returns how nodes are inactive while it is active, if they are.
             pub fn inactivity(self) -> Option<Inactivity> {
                 match self { $(FaultKind::$kind => <$fault>::INACTIVITY),+ }

@@ -19,9 +19,6 @@ pub trait Kind: Clone + PartialEq + Serialize + DeserializeOwned {
     const ABOUT: &str;
     /// The names of the events that inject and heal it.
     const EVENTS: [&str; 2];
-    /// The kind whose random choices it repeats if a run has only one of the two. The same seed
-    /// then hits the same nodes at the same times, so that the runs can be compared.
-    const SAME_DRAWS_AS: &str = Self::NAME;
     /// How nodes are inactive while it is active, if they are.
     const INACTIVITY: Option<Inactivity> = None;
 

@@ -19,7 +19,6 @@ impl Kind for Power {
     const ABOUT: &str = "cuts the power of one node, a minority, a majority, all or the leader: \
                          unsynced data is lost";
     const EVENTS: [&str; 2] = ["power-off", "power-on"];
-    const SAME_DRAWS_AS: &str = Kill::NAME;
     const INACTIVITY: Option<Inactivity> =
         Some(Inactivity { stays_alive: false, words: ["power off", "power on"] });
 

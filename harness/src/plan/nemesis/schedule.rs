@@ -33,9 +33,9 @@ pub fn schedule(
 ) -> Vec<Scheduled> {
     let mut merged = Vec::new();
     for kind in FaultKind::ALL.iter().copied().filter(|kind| faults.contains(kind)) {
-        let is_repeated =
-            !faults.iter().any(|other| *other != kind && other.name() == kind.same_draws_as());
-        let name = if is_repeated { kind.same_draws_as() } else { kind.name() };
+        // Without kills, power cuts repeat their random choices, so that the runs can be compared.
+        let is_repeated = kind == FaultKind::Power && !faults.contains(&FaultKind::Kill);
+        let name = if is_repeated { FaultKind::Kill } else { kind };
         let mut rng = seed.stream(&format!("nemesis/{name}"));
         let times = times_ms(interval, duration, &mut rng);
         let drawn = kind.draw(times.len().div_ceil(2), nodes, &mut rng);

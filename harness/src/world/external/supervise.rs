@@ -133,12 +133,8 @@ fn kill_descendants() {
     for _ in 0..TRIES {
         // An error is retried as well.
         let _ = tree::signal(Pid::this(), Signal::SIGKILL);
-        loop {
-            match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
-                Ok(WaitStatus::StillAlive) => break,
-                Ok(_) => {}
-                Err(_) => return, // there are no children
-            }
+        if reap(Pid::this()).is_err() {
+            return; // there are no children
         }
         std::thread::sleep(std::time::Duration::from_millis(10));
     }

@@ -123,16 +123,19 @@ pub(crate) fn open<R>(
     disk: Disk,
     parse: Parser<R>,
 ) -> Result<(Journal<JournalFile>, Vec<R>), JournalError> {
-    let unusable = |source| JournalError::Dir { dir: dir.to_owned(), source };
+    let name = format!("the data directory {}", dir.display());
+    let unusable = |it| JournalError::Failed(format!("{name} cannot be used; is it writable?"), it);
     fs::create_dir_all(dir).map_err(unusable)?;
     let lock = create(dir.join("lock")).map_err(unusable)?;
     lock.try_lock().map_err(|error| match error {
-        TryLockError::WouldBlock => JournalError::Locked { dir: dir.to_owned() },
+        TryLockError::WouldBlock => JournalError::Refused(format!(
+            "another process uses {name}; stop it, or choose another directory"
+        )),
         TryLockError::Error(source) => unusable(source),
     })?;
     let lock = Arc::new(Lock(lock));
     let path = dir.join(JournalFile::NAME);
-    let io_error = |source| JournalError::Io { file: path.clone(), source };
+    let io_error = |source| super::io_error(&path, source);
     let bytes = match fs::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         read => read.map_err(io_error)?,
@@ -141,9 +144,15 @@ pub(crate) fn open<R>(
     let scan = format::scan(&bytes, &owner).map_err(|damage| damaged(&path, damage))?;
     let mut records = Vec::new();
     for (record, range) in scan.payloads.into_iter().enumerate() {
-        let offset = range.start;
-        let unreadable =
-            |source| JournalError::Record { file: path.clone(), record, offset, source };
+        let (offset, file) = (range.start, path.display());
+        let unreadable = |source: serde_json::Error| {
+            let what = format!(
+                "record {record} of the journal {file}, at offset {offset}, is intact, but this \
+                 version cannot read it; start the version that wrote it, or delete the data \
+                 directory"
+            );
+            JournalError::Failed(what, io::Error::other(source))
+        };
         records.push(parse(&bytes[range]).map_err(unreadable)?);
     }
     let file = OpenOptions::new().create(true).append(true).open(&path).map_err(io_error)?;
@@ -171,7 +180,7 @@ pub(crate) fn open<R>(
 
 fn damaged(path: &Path, damage: format::Damage) -> JournalError {
     let file = path.display();
-    JournalError::Damaged(match damage {
+    JournalError::Refused(match damage {
         format::Damage::Foreign(why) => {
             format!("{file} is not the journal of this node: {why}; choose another data directory")
         }

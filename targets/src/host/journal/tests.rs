@@ -130,7 +130,7 @@ fn a_directory_can_be_opened_only_once() {
     let dir = tempdir().unwrap();
     let held = reopen(dir.path(), Disk::Sync);
     let error = open(dir.path(), "toy", NodeId(1), Disk::Sync, NUMBER).unwrap_err();
-    std::assert_matches!(error, JournalError::Locked { .. });
+    std::assert_matches!(error, JournalError::Refused(why) if why.starts_with("another process"));
     drop(held);
     records(dir.path());
 }
@@ -142,7 +142,7 @@ fn the_directory_stays_locked_until_a_rewrite_has_ended() {
     let barrier = journal.storage.replace(&[], Disk::Sync).unwrap();
     drop(journal);
     let error = open(dir.path(), "toy", NodeId(1), Disk::Sync, NUMBER).unwrap_err();
-    std::assert_matches!(error, JournalError::Locked { .. });
+    std::assert_matches!(error, JournalError::Refused(why) if why.starts_with("another process"));
     barrier().unwrap();
     std::assert_matches!(records(dir.path())[..], []);
 }
@@ -218,7 +218,7 @@ async fn sync_and_rewrite_fail_on_a_full_disk() {
         journal.sync().await.unwrap();
         journal.append(&123_456).unwrap();
         let error = journal.sync().await.unwrap_err();
-        std::assert_matches!(&error, JournalError::Io { source, .. }
+        std::assert_matches!(&error, JournalError::Failed(_, source)
             if source.kind() == io::ErrorKind::StorageFull);
         let mut journal = Journal::new(LimitedStorage(5), "journal".into(), disk);
         journal.rewrite([1].map(erase).into()).await.unwrap_err();

@@ -60,8 +60,7 @@ proptest! {
         let nodes = nodes(n);
         let all = schedule(FaultKind::ALL, INTERVAL, RUN, &nodes, Seed(seed));
         prop_assert_eq!(&all, &schedule(FaultKind::ALL, INTERVAL, RUN, &nodes, Seed(seed)));
-        let has_own_draws = |kind: &FaultKind| kind.same_draws_as() == kind.name();
-        for kind in FaultKind::ALL.iter().copied().filter(has_own_draws) {
+        for kind in FaultKind::ALL.iter().copied().filter(|it| *it != FaultKind::Power) {
             let alone = schedule(&[kind], INTERVAL, RUN, &nodes, Seed(seed));
             prop_assert_eq!(alone, of_kind(kind, &all));
         }
