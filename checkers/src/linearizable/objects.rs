@@ -395,8 +395,9 @@ pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<Fall<'a>> {
 /// did not fail was invoked with one: otherwise a text may be a status, or an acquire's handle.
 pub(super) fn holder_names<'a>(group: &KeyGroup<'a>) -> Vec<&'a str> {
     let name = |op: OpView<'a>| op.input().as_str().filter(|_| !op.lacks_invocation());
-    let names: Option<BTreeSet<&str>> =
-        group.ops().filter(|op| op.outcome != EventType::Fail).map(name).collect();
+    let is_refusal = |op: &OpView<'_>| op.lacks_invocation() && matches!(lock_input(op), Ok(None));
+    let ops = group.ops().filter(|op| op.outcome != EventType::Fail && !is_refusal(op));
+    let names: Option<BTreeSet<&str>> = ops.map(name).collect();
     names.into_iter().flatten().collect()
 }
 

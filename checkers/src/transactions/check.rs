@@ -201,9 +201,8 @@ fn try_check(
 /// Removes the anomalies that are not among the `certain` ones, if there are any, and the counts of
 /// their kinds unless all were listed. The others keep their words, which show all reads.
 fn keep_certain(report: &mut CheckerReport, certain: Vec<Anomaly>) {
-    let is_doubted = |it: &mut Anomaly| {
-        !certain.is_empty() && !certain.iter().any(|one| one.kind == it.kind && one.ops == it.ops)
-    };
+    let known: BTreeSet<_> = certain.iter().map(|it| (&it.kind, &it.ops)).collect();
+    let is_doubted = |it: &mut Anomaly| !known.is_empty() && !known.contains(&(&it.kind, &it.ops));
     let doubted: Vec<_> = report.anomalies.extract_if(.., is_doubted).collect();
     if report.anomalies.is_empty() {
         report.anomalies = certain;

@@ -558,14 +558,12 @@ fn has_no_values(history: &History) -> bool {
 /// Returns an operation that lacks its invocation, and whose completion does not show its argument.
 fn without_argument(history: &History) -> Option<OpView<'_>> {
     let is_feed = feed::is_feed(history);
-    let acquired = || history.ops().filter(|op| op.verb() == "acquire").map(|op| op.input());
-    let is_plain_lock = acquired().all(Value::is_null);
-    // The holder of a refused acquire does not matter, but its number of permits does.
-    let has_permits = acquired().any(Value::is_number);
+    let is_plain_lock = history.ops().all(|op| op.verb() != "acquire" || op.input().is_null());
     history.ops().filter(|op| op.outcome != EventType::Fail).find(|op| {
         let needs_none = match op.verb() {
             "add" => op.output().is_some_and(|sum| !sum.is_null()),
-            "acquire" if !has_permits && op.output() == Some(&Value::Bool(false)) => true,
+            // It has changed nothing, so it matters only for violations of a semaphore.
+            "acquire" if op.output() == Some(&Value::Bool(false)) => true,
             "acquire" | "release" => is_plain_lock,
             "poll" => !is_feed,
             verb => ASKS.contains(&verb),

@@ -63,8 +63,8 @@ fn delete_at_exit(deployment: &Deployment, run_keys: RunKeys, served: &Arc<Atomi
     at_exit(move || match delete_keys(&deployment, &run_keys) {
         // Otherwise there is hardly anything to delete, and the cause is known.
         Err(why) if served.load(Ordering::Relaxed) => {
-            let prefix = run_keys.prefix();
-            errln!("cannot delete the keys of this run, which begin with {prefix}: {why}");
+            let id = run_keys.prefix().trim_start_matches("quorate").trim_matches('-');
+            errln!("cannot delete the keys or tables of this run, whose names contain {id}: {why}");
         }
         _ => {}
     })

@@ -131,7 +131,9 @@ fn check_one<'a>(watch: &Watch<'a>, known: &[KnownChange<'a>], findings: &mut Fi
 pub(super) fn may_hide_empty(watches: &[Watch<'_>], requests: &[Request<'_>]) -> bool {
     let (mut emptied, mut values) = (BTreeSet::new(), BTreeSet::new());
     for request in requests {
-        let puts = request.steps().filter_map(Step::change).filter(|it| *it.1 == EMPTY);
+        let possible =
+            request.steps().filter(|_| request.answer.is_none()).filter_map(Step::change);
+        let puts = request.changes().chain(possible).filter(|it| *it.1 == EMPTY);
         emptied.extend(puts.map(|(key, _)| (key, request.answer.map(|it| it.revision))));
     }
     let writers = requests.iter().filter(|it| it.is_writer());

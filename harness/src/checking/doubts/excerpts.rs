@@ -58,7 +58,9 @@ pub(in crate::checking) fn of_excerpt(
         return Some(if op.f().as_str() == "init" { ROWS } else { STEPS }.to_owned());
     }
     let lacks_amount = |op: OpView<'_>| {
-        let has_amount = op.verb() == "add" || op.verb() == "acquire" && !op.input().is_null();
+        let is_refused = op.output() == Some(&Value::Bool(false));
+        let has_amount =
+            op.verb() == "add" || op.verb() == "acquire" && (is_refused || !op.input().is_null());
         op.lacks_invocation() && has_amount && op.outcome != EventType::Fail
     };
     let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
