@@ -30,7 +30,7 @@ mod maps;
 mod sessions;
 
 pub(crate) use jepsen_maps::request;
-pub use sessions::cobra::read as read_cobra;
+pub use sessions::cobra::{DELETE_ID as COBRA_DELETE, read as read_cobra};
 
 use crate::history::{History, OpIndex, ParsedHistory, Process, ReadError, ReadErrorKind, jsonl};
 use crate::value::{self, Value};

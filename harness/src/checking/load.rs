@@ -548,11 +548,12 @@ fn leniently(
     Ok(loaded)
 }
 
-/// Checks whether all operations are reads and writes of `null`, and a write has other fields.
+/// Checks whether registers only ever hold `null`, and a write has other fields.
 fn has_no_values(history: &History) -> bool {
     let is_null = |op: OpView<'_>| op.input().is_null() && op.output().is_none_or(Value::is_null);
-    history.ops().all(|op| matches!(op.f().as_str(), "read" | "write") && is_null(op))
-        && history.ops().any(|op| op.f().as_str() == "write" && !op.invoke.extra().is_empty())
+    history.ops().all(|op| matches!(op.verb(), "read" | "write") && is_null(op))
+        && history.ops().any(|op| op.verb() == "write" && !op.invoke.extra().is_empty())
+        && history.initial().is_null()
 }
 
 /// Returns an operation that lacks its invocation, and whose completion does not show its argument.
@@ -563,7 +564,7 @@ fn without_argument(history: &History) -> Option<OpView<'_>> {
         let needs_none = match op.verb() {
             "add" => op.output().is_some_and(|sum| !sum.is_null()),
             // It has changed nothing, so it matters only for violations of a semaphore.
-            "acquire" if op.output() == Some(&Value::Bool(false)) => true,
+            "acquire" | "release" if op.output() == Some(&Value::Bool(false)) => true,
             "acquire" | "release" => is_plain_lock,
             "poll" => !is_feed,
             verb => ASKS.contains(&verb),

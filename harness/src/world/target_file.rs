@@ -64,7 +64,7 @@ fn delete_at_exit(deployment: &Deployment, run_keys: RunKeys, served: &Arc<Atomi
         // Otherwise there is hardly anything to delete, and the cause is known.
         Err(why) if served.load(Ordering::Relaxed) => {
             let id = run_keys.prefix().trim_start_matches("quorate").trim_matches('-');
-            errln!("cannot delete the keys or tables of this run, whose names contain {id}: {why}");
+            errln!("cannot delete the keys of this run, whose names contain {id}: {why}");
         }
         _ => {}
     })

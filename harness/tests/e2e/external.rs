@@ -188,6 +188,10 @@ fn a_target_file_can_start_bundled_nodes() {
     // The schedule of this seed and length leaves time in which a majority is up and connected.
     run(&bench, "raft.toml", &["-t", "6", "--seed", "1"]).expect(0);
     assert!(bench.history().iter().any(|event| event["f"] == "kill"));
+    // After this partition, TCP would not retransmit within the recovery time.
+    let long = "--nemesis partition --nemesis-min 14s -t 16 --recovery 6s -r 20 --seed 1";
+    let long: Vec<_> = long.split(' ').chain(["--workload-opt", "cas=0"]).collect();
+    run(&bench, "raft.toml", &long).expect(0);
     // Followers lag even without faults. With faults, there may be no leader that accepts writes.
     let bug = ["-t", "2", "--nemesis", "none", "--target-opt", "bug=--bug follower-read"];
     let verdict = run(&bench, "raft.toml", &bug).expect(1).verdict();

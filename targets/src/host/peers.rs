@@ -32,6 +32,9 @@ use tokio_util::codec::{FramedRead, FramedWrite, LengthDelimitedCodec};
 /// The maximum number of connections from peers.
 const CONNECTIONS_MAX: usize = 256;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// A connection ends if its data is not acknowledged for this many milliseconds.
+#[cfg(target_os = "linux")]
+const SILENT_MS: u32 = 3000;
 /// The delay before reconnecting after a connection that lasted. Each failure doubles it, up to the
 /// maximum.
 const BACK_OFF_MIN: Duration = Duration::from_millis(25);
@@ -109,6 +112,9 @@ async fn serve_outbox(stream: TcpStream, outbox: &Outbox) -> io::Result<Infallib
         return Err(io::ErrorKind::ConnectionRefused.into());
     }
     stream.set_nodelay(true)?;
+    // After a long partition, a new connection works at once, but this one would still back off.
+    #[cfg(target_os = "linux")]
+    nix::sys::socket::setsockopt(&stream, nix::sys::socket::sockopt::TcpUserTimeout, &SILENT_MS)?;
     let (mut reader, writer) = stream.into_split();
     let (mut frames, mut byte) = (FramedWrite::new(writer, codec()), [0_u8; 1]);
     let write = async {

@@ -89,13 +89,15 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses
     if micro_ops(value).is_some() || steps.first().is_some_and(is_of_log) {
         return Value::List(steps.iter().map(request).collect());
     }
+    let is_of_lock = matches!(verb(f, || value), "acquire" | "release");
     match (f, steps) {
         _ if ASKS.contains(&verb(f, || value)) => Value::Null,
         _ if has_argument == Some(false) && ANSWERED.contains(&f) => Value::Null,
         ("add" | "insert" | "remove" | "delete" | "contains", [item, Value::Bool(_)]) => {
             item.clone()
         }
-        ("acquire" | "lock", _) if *value == Value::Bool(false) => Value::Null,
+        (_, [holder, Value::Bool(_)]) if is_of_lock => holder.clone(),
+        _ if is_of_lock && *value == Value::Bool(false) => Value::Null,
         ("contains", _) if matches!(value, Value::Bool(_)) => Value::Null,
         // A status does not show which element was removed. That matters unless none was.
         ("remove" | "delete", _) if *value == Value::Bool(true) => Value::Null,

@@ -19,8 +19,8 @@ const ABSENT_IDS: [i64; 3] = [0xdead_beef, 0x2333_2333, 0x6666_6666];
 /// The write id of the rows that existed at first.
 const LOADED_ID: i128 = 0xbebe_ebee;
 
-/// The write id of all deletes, after which reads have the id of a missing key.
-const DELETE_ID: i128 = 0xabcd_efab;
+/// The write id of all deletes in Cobra's logs, after which reads have the id of a missing key.
+pub const DELETE_ID: i128 = 0xabcd_efab;
 
 /// Reads Cobra's logs, each with the number of its session and its file name in errors.
 pub fn read<R: Read>(

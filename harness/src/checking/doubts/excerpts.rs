@@ -3,6 +3,7 @@
 use super::{UNCAUSED, has_appends, is_garbage, is_repeat, lacks_steps};
 use quorate_checkers::ambiguity::accesses;
 use quorate_checkers::final_phase::{self, FINAL_PHASE, RUN_ENDED};
+use quorate_checkers::format::COBRA_DELETE;
 use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::transactions::{Workload, request};
@@ -57,13 +58,13 @@ pub(in crate::checking) fn of_excerpt(
     if let Some(op) = history.ops().find(|op| lacks_steps(*op) && may_explain(*op)) {
         return Some(if op.f().as_str() == "init" { ROWS } else { STEPS }.to_owned());
     }
+    let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
     let lacks_amount = |op: OpView<'_>| {
-        let is_refused = op.output() == Some(&Value::Bool(false));
+        let is_refused = counts && op.output() == Some(&Value::Bool(false));
         let has_amount =
             op.verb() == "add" || op.verb() == "acquire" && (is_refused || !op.input().is_null());
         op.lacks_invocation() && has_amount && op.outcome != EventType::Fail
     };
-    let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
     let has_token = |op: OpView<'_>| op.short_result().is_some_and(Value::is_number);
     let is_granted = |op: &OpView<'_>| op.output().is_some_and(|it| *it != Value::Bool(false));
     let mut granted = history.ops().filter(|op| op.verb() == "acquire").filter(is_granted);
@@ -75,7 +76,8 @@ pub(in crate::checking) fn of_excerpt(
         |op: OpView<'_>| op.verb() == "release" && op.lacks_invocation() && op.input().is_number();
     let has_statuses = history.ops().any(is_status)
         && history.ops().all(|op| op.verb() != "acquire" || op.input().is_null());
-    if has_statuses || (counts || has_tokens) && history.ops().any(lacks_amount) {
+    let lacks_amounts = (counts || has_tokens) && history.ops().any(lacks_amount);
+    if has_statuses || lacks_amounts || may_be_refusal(history) {
         return Some(AMOUNTS.to_owned());
     }
     if may_lack_item(history) || may_lack_value(history) {
@@ -116,6 +118,25 @@ pub(in crate::checking) fn of_excerpt(
     let lacks_causes = found.iter().any(is_uncaused) && certain.iter().all(may_follow);
     (lacks_causes || may_lack_takes(history, objects) || may_repeat_earlier_writes(history))
         .then(|| EXCERPT.to_owned())
+}
+
+/// Checks whether the invocation of an `acquire` was cut off, and no `release` shows that its
+/// result is the holder. It may be a code such as -1 or `"busy"`.
+fn may_be_refusal(history: &History) -> bool {
+    let (mut unconfirmed, mut has_invocations) = (BTreeSet::new(), false);
+    for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
+        match (op.verb(), op.lacks_invocation()) {
+            ("acquire", true)
+                if op.output().is_some_and(|it| !it.is_null() && it == op.input()) =>
+            {
+                _ = unconfirmed.insert((op.key(), op.process()))
+            }
+            ("acquire", false) => has_invocations = true,
+            ("release", _) => _ = unconfirmed.remove(&(op.key(), op.process())),
+            _ => {}
+        }
+    }
+    has_invocations && !unconfirmed.is_empty()
 }
 
 /// Checks whether operations may be missing. That is also so if a change of unknown outcome lacks
@@ -246,6 +267,7 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
     let has_lists = has_appends(history);
     let is_empty = |it: &Value| matches!(it.as_items(), Some([])) || it.as_str() == Some("");
     let clears = |(f, _, value): (&str, Option<&Value>, &Value)| match f {
+        "w" if value.as_int().map(i128::from) == Some(COBRA_DELETE) => true,
         "write" | "w" => value.is_null() || has_lists && is_empty(value),
         "cas" => matches!(value.as_list(), Some([_, Value::Null])),
         _ => matches!(f, "dequeue" | "drain"),

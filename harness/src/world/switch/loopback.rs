@@ -25,6 +25,10 @@ pub(super) fn set_up() -> io::Result<()> {
     request(libc::RTM_NEWLINK, &up())?;
     request(libc::RTM_NEWADDR, &localhost(32))?;
     request(libc::RTM_DELADDR, &localhost(8))?;
+    // After a long partition, TCP would stay silent as long again, as if the node were down.
+    // Linux has this limit since 6.15. With more retries, connections last as long as without it.
+    let _ = std::fs::write("/proc/sys/net/ipv4/tcp_rto_max_ms", "10000")
+        .and_then(|()| std::fs::write("/proc/sys/net/ipv4/tcp_retries2", "100"));
     // Otherwise the kernel drops packets from such addresses that arrive over a network.
     std::fs::write("/proc/sys/net/ipv4/conf/all/route_localnet", "1")
 }
