@@ -40,10 +40,19 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| late_init(history))
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
+        .or_else(|| misnamed_key(history))
         .or_else(|| wrapped_values(history))
         .or_else(|| encoded_change(history))
         .or_else(|| may_have_batches(history).then(|| BATCHES.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
+}
+
+/// Names a field that seems to take the place of a missing `key`.
+fn misnamed_key(history: &History) -> Option<String> {
+    let ops = history.ops().take_while(|_| history.may_have_fields());
+    let mut fields = ops.filter(|op| op.key().is_none()).flat_map(|op| op.invoke.extra());
+    let (name, _) = fields.find(|it| matches!(it.0.as_str(), "k" | "K" | "Key" | "KEY"))?;
+    Some(format!("An operation has no `key`, but a field `{name}`. Rename it if that is the key"))
 }
 
 const ROWS: &str = "Changes returned rows with one item, and the history may be right if these are \

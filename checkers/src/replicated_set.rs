@@ -20,7 +20,8 @@
 //!
 //! The final state of a node is its last read in the final phase that began after the last change
 //! of the key had ended. If such reads overlap, some choice among the last ones must be valid
-//! (see `final_phase`). Each element is then one of these:
+//! (see `final_phase`). A node without one is ignored, unless it was behind after the last change;
+//! then the verdict is "unknown". Each element is one of these:
 //!
 //! * `stable`: present on every node that was read;
 //! * `recovered`: the same, although no add of it was acknowledged;

@@ -17,3 +17,9 @@ pub(crate) fn runtime() -> Result<&'static Runtime> {
         RUNTIME.get_or_init(|| Builder::new_multi_thread().worker_threads(1).enable_all().build());
     runtime.as_ref().ok().context("cannot start the thread for connections")
 }
+
+/// Waits for a task outside of asynchronous code, even on a thread that belongs to a runtime.
+pub(crate) fn wait<T: Send>(task: impl Future<Output = Result<T>> + Send) -> Result<T> {
+    let ended = std::thread::scope(|scope| scope.spawn(|| runtime()?.block_on(task)).join());
+    ended.ok().context("a thread panicked")?
+}

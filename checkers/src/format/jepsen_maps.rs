@@ -147,8 +147,8 @@ pub(super) fn draft(
         draft.node = fields::node(&node, names)?;
     }
     draft.kind = kind.ok_or(ReadErrorKind::Missing { field: "type", expected: TYPE })?;
-    if draft.process != Some(Process::Nemesis) {
-        fields::check_names(draft.kind, [draft.key.is_some(), has_value], &draft.extra)?;
+    if !has_value && draft.process != Some(Process::Nemesis) {
+        fields::without_value(draft.kind, &draft.extra)?;
     }
     match f {
         Some(f) => draft.f = operation_name(&f, draft.process, names)?,

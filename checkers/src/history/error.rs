@@ -112,17 +112,14 @@ pub enum HistoryError {
     },
     /// There are more events than an index can count, or hundreds of millions of processes.
     #[error("a history has at most {} events", u32::MAX)]
-    TooLong {
-        /// The first event that exceeds the limit.
-        at: OpIndex,
-    },
+    TooLong,
 }
 
 impl HistoryError {
     /// Returns the field that violates the rule.
     pub fn field(&self) -> &str {
         match self {
-            HistoryError::Index { .. } | HistoryError::TooLong { .. } => "index",
+            HistoryError::Index { .. } | HistoryError::TooLong => "index",
             HistoryError::Time { .. } => "time",
             HistoryError::Busy { .. } | HistoryError::Retired { .. } => "process",
             HistoryError::NotInvoked { .. } | HistoryError::NemesisType { .. } => "type",

@@ -16,27 +16,17 @@ pub(crate) const TYPE: &str = "invoke, ok, fail or info";
 pub(crate) const F: &str = "the operation's name, a string";
 const NODE: &str = "a node's name or number";
 
-/// The optional fields, each with the names that people use instead, in any case.
-const MISNAMED: [(&str, &str); 2] = [
-    ("key", "k key"),
-    ("value", "arg args data input output res response result ret return v val value values"),
-];
+/// The names that people use instead of `value`, in any case.
+const VALUES: &str = "arg args data input output res response result ret return v val value values";
 
-/// Refuses an invocation or a result whose key or value seems to be in one of its `extra` fields.
-/// It would count as `null`, so any read might be right.
-pub(crate) fn check_names(
-    kind: EventType,
-    has_key_and_value: [bool; 2],
-    extra: &[(Name, Value)],
-) -> Result<(), ReadErrorKind> {
-    for (name, _) in extra.iter().filter(|_| matches!(kind, EventType::Invoke | EventType::Ok)) {
-        for ((field, others), has_field) in MISNAMED.into_iter().zip(has_key_and_value) {
-            if !has_field && others.split(' ').any(|it| name.eq_ignore_ascii_case(it)) {
-                return Err(ReadErrorKind::Misnamed(field, name.to_string()));
-            }
-        }
+/// Refuses a client's invocation or result that lacks `value`, if one of its `extra` fields seems
+/// to take that place. It would count as `null`, so any read might be right.
+pub(crate) fn without_value(kind: EventType, extra: &[(Name, Value)]) -> Result<(), ReadErrorKind> {
+    let is_value = |name: &Name| VALUES.split(' ').any(|it| name.eq_ignore_ascii_case(it));
+    match (kind, extra.iter().find(|it| is_value(&it.0))) {
+        (EventType::Invoke | EventType::Ok, Some(it)) => Err(ReadErrorKind::Misnamed(it.0.clone())),
+        _ => Ok(()),
     }
-    Ok(())
 }
 
 pub(crate) fn index(value: &Value) -> Result<u32, ReadErrorKind> {

@@ -115,7 +115,7 @@ fn pieces(input: &mut (dyn Read + Send)) -> impl Iterator<Item = Result<Vec<u8>,
                 return Some(Ok(piece));
             }
         }
-        Some(Err(ReadErrorKind::TooLong { limit: LINE_MAX }))
+        Some(Err(ReadErrorKind::TooLong))
     })
 }
 

@@ -105,7 +105,7 @@ impl Builder {
     fn check_place(&self, entry: &Entry) -> Result<(), HistoryError> {
         let (at, tables) = (self.next_index(), &self.history.tables);
         if at.0 == u32::MAX || tables.is_full() {
-            Err(HistoryError::TooLong { at })
+            Err(HistoryError::TooLong)
         } else if entry.index != at {
             Err(HistoryError::Index { at, found: entry.index })
         } else if entry.time < self.time {

@@ -64,11 +64,8 @@ pub enum ReadErrorKind {
         problem: String,
     },
     /// The line is longer than any event may be.
-    #[error("longer than {limit} bytes")]
-    TooLong {
-        /// The limit in bytes.
-        limit: usize,
-    },
+    #[error("longer than {} bytes", super::jsonl::LINE_MAX)]
+    TooLong,
     /// A required field is missing.
     #[error("field `{field}` is missing: expected {expected}")]
     Missing {
@@ -77,9 +74,9 @@ pub enum ReadErrorKind {
         /// A description of the expected value.
         expected: &'static str,
     },
-    /// An optional field is missing, and another seems to take its place.
-    #[error("field `{0}` is missing: rename `{1}` if that is it, or else add `{0}` with null")]
-    Misnamed(&'static str, String),
+    /// The field `value` is missing, and this one seems to take its place.
+    #[error("field `value` is missing: rename `{0}` if that is it, or else add `value` with null")]
+    Misnamed(crate::value::Name),
     /// A field, or a key of a map in its value, occurs twice.
     #[error("duplicate field `{field}`")]
     Duplicate {

@@ -81,7 +81,7 @@ fn check_from(history: &History, was_empty: bool) -> CheckerReport {
             floors.insert(op.position, floor);
             continue;
         }
-        let (floor, Some(output)) = (floors.remove(&op.position), op.output()) else { continue };
+        let Some((floor, output)) = floors.remove(&op.position).zip(op.output()) else { continue };
         counter.ended += i64::from(increment && success(&op) != Some(false));
         let value = match output {
             Value::Int(value) => *value,
@@ -94,7 +94,6 @@ fn check_from(history: &History, was_empty: bool) -> CheckerReport {
             }
         };
         looked_at += 1;
-        let Some(floor) = floor else { continue };
         let is_again = increment && counter.is_given(op, value, &mut findings);
         let is_below = compare(&floor, op, value, &mut findings);
         if !is_again && !is_below {

@@ -45,15 +45,11 @@ const FOLLOWER_HINT: &str = "\nEvery node must serve reads. If this one is a fol
                              requests on, or redirect them with status 307.";
 
 /// Deletes the keys of a run from a database that was running before. Uses a new client, because
-/// those of the run no longer exist, and a new thread, because the caller may belong to a runtime.
-fn delete_keys(deployment: &Deployment, run_keys: &RunKeys) -> Result<(), String> {
-    let delete = || {
-        let runtime = crate::sync::runtime().map_err(|error| error.to_string())?;
-        let client = builtin::Client::of(deployment, deployment.members(), Some(run_keys))?;
-        client.map_or(Ok(()), |client| runtime.block_on(client.delete_keys(DELETE_MAX)))
-    };
-    let ended = std::thread::scope(|scope| scope.spawn(delete).join());
-    ended.unwrap_or_else(|_| Err("the cleanup thread panicked".into()))
+/// those of the run no longer exist.
+fn delete_keys(deployment: &Deployment, run_keys: &RunKeys) -> anyhow::Result<()> {
+    let client = builtin::Client::of(deployment, deployment.members(), Some(run_keys));
+    let Some(client) = client.map_err(anyhow::Error::msg)? else { return Ok(()) };
+    crate::sync::wait(async { client.delete_keys(DELETE_MAX).await.map_err(anyhow::Error::msg) })
 }
 
 /// Arranges for the keys of a run to be deleted at its end. `served` says whether the clients have

@@ -148,9 +148,8 @@ impl Eventual {
         }
         let token = self.token_of(operation);
         let stamp = self.stamp_above(token, cx);
-        let (resolve, node) = (self.options.resolve, self.config.id);
         let own = self.issued.own.get(&operation.key);
-        let context = UpdateContext { resolve, node, stamp, found, own, token };
+        let context = UpdateContext { resolve: self.options.resolve, stamp, found, own, token };
         let cell = context.update(&operation.op).map_err(definite)?;
         // The update is recorded before it is sent to any replica.
         let (session, key) = (operation.session, operation.key.clone());

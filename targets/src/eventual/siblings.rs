@@ -38,17 +38,10 @@ pub struct Siblings {
 
 impl Siblings {
     /// Writes a value that replaces everything that `context` has seen.
-    pub fn write(
-        &mut self,
-        context: &Vector,
-        node: NodeId,
-        stamp: Stamp,
-        value: Option<Value>,
-        deps: Token,
-    ) {
+    pub fn write(&mut self, context: &Vector, stamp: Stamp, value: Option<Value>, deps: Token) {
         self.values.retain(|sibling| !context.covers(sibling.dot));
         self.seen.join(context);
-        let dot = self.seen.next(node);
+        let dot = self.seen.next(NodeId(stamp.node));
         self.values.push(Sibling { dot, stamp, value, deps });
         self.values.sort_by_key(|sibling| sibling.dot);
     }

@@ -74,7 +74,6 @@ pub(super) fn plan(op: &Op, resolve: Resolve, token: Option<&Token>) -> Plan {
 #[derive(Debug)]
 pub(super) struct UpdateContext<'a> {
     pub(super) resolve: Resolve,
-    pub(super) node: NodeId,
     pub(super) stamp: Stamp,
     /// The cell that a quorum has, if it was read.
     pub(super) found: Option<&'a Cell>,
@@ -126,7 +125,7 @@ impl UpdateContext<'_> {
         let mut siblings = siblings_of(self.own);
         siblings.merge(&found);
         let context = context.unwrap_or_else(|| found.seen().clone());
-        siblings.write(&context, self.node, self.stamp, value, deps);
+        siblings.write(&context, self.stamp, value, deps);
         Cell::Siblings(siblings)
     }
 
@@ -175,7 +174,7 @@ impl UpdateContext<'_> {
             Some(Cell::Counter(own)) => own.clone(),
             _ => Counter::default(),
         };
-        counter.add(self.node, by)?;
+        counter.add(NodeId(self.stamp.node), by)?;
         Some(Cell::Counter(counter))
     }
 }

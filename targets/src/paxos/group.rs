@@ -191,16 +191,14 @@ impl<V: Data> Consensus for Group<V> {
 
     fn receive(&mut self, from: NodeId, message: GroupMessage<V>) {
         match message {
-            GroupMessage::Prepare { ballot, from: slot } => self.on_prepare(from, ballot, slot),
+            GroupMessage::Prepare { ballot, from: slot } => self.on_prepare(ballot, slot),
             GroupMessage::Promise { ballot, accepted } => self.on_promise(from, ballot, accepted),
-            GroupMessage::Accept { ballot, first, values } => {
-                self.on_accept(from, ballot, first, values);
-            }
+            GroupMessage::Accept { ballot, first, values } => self.on_accept(ballot, first, values),
             GroupMessage::Accepted { ballot, first, count } => {
                 self.on_accepted(from, ballot, first, count);
             }
             GroupMessage::Lead { ballot, round, chosen, last } => {
-                self.on_lead(from, ballot, round, chosen, last);
+                self.on_lead(ballot, round, chosen, last);
             }
             GroupMessage::Follow { ballot, round, has, last } => {
                 self.on_follow(from, ballot, round, has, last);

@@ -25,8 +25,10 @@ pub(super) fn parse<'a>(
     let mut fields = Fields { end, ..Fields::default() };
     fields.object(scanner, names)?;
     let missing = |field, expected| ReadErrorKind::Missing { field, expected };
-    if let Some(kind) = fields.kind.filter(|_| fields.process != Some(Process::Nemesis)) {
-        fields::check_names(kind, [fields.key.is_some(), fields.value.is_some()], &fields.extra)?;
+    if let (None, Some(kind), Some(Process::Client(_))) =
+        (&fields.value, fields.kind, fields.process)
+    {
+        fields::without_value(kind, &fields.extra)?;
     }
     Ok(Some(Event {
         index: fields.index.map_or(ABSENT, OpIndex),

@@ -152,14 +152,8 @@ impl<'r, 'a> Facts<'r, 'a> {
     fn add_group(&mut self, request: &Request<'a>) -> usize {
         let group = self.crashed.len();
         self.crashed.push(Vec::new());
-        let changes = match &request.action {
-            Action::Txn(txn) => {
-                txn.branches.iter().flatten().filter_map(Step::change).map(Some).collect()
-            }
-            Action::Revoke(_) => vec![None],
-            Action::Grant(_) => Vec::new(),
-        };
-        for change in changes {
+        let by_lease = matches!(request.action, Action::Revoke(_)).then_some(None);
+        for change in request.steps().filter_map(Step::change).map(Some).chain(by_lease) {
             self.causes.entry(change).or_default().push(group);
         }
         group

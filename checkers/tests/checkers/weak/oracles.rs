@@ -3,8 +3,8 @@
 //! overlapping last reads.
 
 use super::overlap::{
-    Operation, agreed, final_reads, history, interval, is_read_too_early, last_answers, rng, shape,
-    unless_silent,
+    Operation, agreed, final_reads, history, interval, is_left_behind, is_read_too_early,
+    last_answers, rng, shape, unless_silent,
 };
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::value::Value;
@@ -81,7 +81,7 @@ impl Tally {
     }
 
     /// Counts a verdict on replicas like [`Self::compare_late`]. "Valid" must become "unknown" if a
-    /// node [`is_read_too_early`], unless there was nothing to lose.
+    /// node [`is_read_too_early`], unless there was nothing to lose, or [`is_left_behind`].
     fn compare_replicas(
         &mut self,
         seed: u64,
@@ -93,7 +93,9 @@ impl Tally {
         let fills = |op: OpView<'_>| {
             matches!(op.f().as_str(), "add" | "write") && op.outcome != EventType::Fail
         };
-        if expected == Some(true) && is_read_too_early(history) && history.ops().any(fills) {
+        let is_open =
+            is_left_behind(history) || is_read_too_early(history) && history.ops().any(fills);
+        if expected == Some(true) && is_open {
             self.expect(seed, Valid::Unknown, report, history);
         } else {
             self.compare_late(seed, unless_silent(history, expected), excused, report, history);

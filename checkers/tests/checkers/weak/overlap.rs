@@ -136,6 +136,27 @@ pub(crate) fn is_read_too_early(history: &History) -> bool {
     })
 }
 
+/// Returns whether a node has no final read, although its last read began after all changes and
+/// found something else than every final read.
+pub(crate) fn is_left_behind(history: &History) -> bool {
+    let (reads, changes): (Vec<_>, Vec<_>) =
+        history.ops().partition(|it| it.f().as_str() == "read");
+    let changes = changes.iter().filter(|op| op.outcome != EventType::Fail);
+    let over = changes.map(|op| op.complete.unwrap_or(op.invoke).index).max();
+    let answers = || reads.iter().filter(|op| op.output().is_some());
+    let empty = [Value::Null, Value::Int(0), Value::list(Vec::new())];
+    let found = |op: &OpView<'_>| op.output().filter(|it| !empty.contains(it)).cloned();
+    let finals = final_reads(history);
+    answers().any(|op| {
+        let is_here = |other: &OpView<'_>| other.invoke.node() == op.invoke.node();
+        op.invoke.node().is_some()
+            && Some(op.invoke.index) > over
+            && answers().all(|other| !is_here(other) || other.invoke.index <= op.invoke.index)
+            && !finals.is_empty()
+            && finals.iter().all(|last| !is_here(last) && found(last) != found(op))
+    })
+}
+
 /// Returns for each node the results that may be its last ones: no read at this node began after
 /// they were returned.
 pub(crate) fn last_answers(reads: &[OpView<'_>]) -> Vec<Vec<Value>> {

@@ -99,7 +99,11 @@ fn follows(history: &History, path: &[&str]) -> bool {
 #[test]
 fn orders_agree_with_all_paths() {
     let check = |history: &History| orders::check(history, &orders::Options::default());
-    agree(check, random, |history| verdict(PATHS.iter().any(|path| follows(history, path)), 1));
+    agree(check, random, |history| {
+        // Without any `place`, it is an excerpt.
+        let is_whole = history.ops().any(|op| op.f().as_str() == "place");
+        verdict(!is_whole || PATHS.iter().any(|path| follows(history, path)), is_whole.into())
+    });
 }
 
 #[test]

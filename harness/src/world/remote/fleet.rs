@@ -10,7 +10,7 @@ use crate::plan::command::quote;
 use crate::plan::nemesis::FaultKind;
 use crate::plan::remote::Site;
 use crate::secret;
-use crate::sync::runtime;
+use crate::sync::{runtime, wait};
 use crate::terminal::interrupt;
 use crate::world::cluster::{Child, logs, node_folder};
 use crate::world::external::shell::Shell;
@@ -62,12 +62,6 @@ struct Node {
     place: watch::Sender<(String, String)>,
     /// The local ends of the tunnels to its ports.
     tunnels: BTreeMap<u16, SocketAddr>,
-}
-
-/// Waits for a task outside of asynchronous code, even on a thread that belongs to a runtime.
-fn wait<T: Send>(task: impl Future<Output = Result<T>> + Send) -> Result<T> {
-    let ended = std::thread::scope(|scope| scope.spawn(|| runtime()?.block_on(task)).join());
-    ended.ok().context("a thread panicked")?
 }
 
 impl Fleet {

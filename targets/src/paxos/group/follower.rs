@@ -13,16 +13,16 @@ use crate::replica::{Action, Consensus, Data};
 
 impl<V: Data> Group<V> {
     /// Phase 1b: promises a ballot, unless this node still hears from a leader.
-    pub(super) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, slot: Slot) {
+    pub(super) fn on_prepare(&mut self, ballot: Ballot, slot: Slot) {
         if self.leader.is_some() {
             return;
         }
         if slot <= self.base() {
             // The promise would lack the slots that were discarded here.
-            return self.out.push(Action::SendState(from, ()));
+            return self.out.push(Action::SendState(ballot.node, ()));
         }
         if !self.acceptor.promise(ballot) {
-            return self.refuse(from);
+            return self.refuse(ballot.node);
         }
         self.out.push(Action::Persist(GroupRecord::Promised(ballot)));
         // Gives the candidate time to become the leader before this node starts a ballot itself.
@@ -30,17 +30,11 @@ impl<V: Data> Group<V> {
         let accepted = self.acceptor.accepted_from(slot);
         let accepted = accepted.map(|(slot, known)| (slot, known.ballot, known.value.clone()));
         let accepted = accepted.collect();
-        self.send(from, GroupMessage::Promise { ballot, accepted });
+        self.send(ballot.node, GroupMessage::Promise { ballot, accepted });
     }
 
     /// Phase 2b: accepts values.
-    pub(super) fn on_accept(
-        &mut self,
-        from: NodeId,
-        ballot: Ballot,
-        first: Slot,
-        values: Vec<Option<V>>,
-    ) {
+    pub(super) fn on_accept(&mut self, ballot: Ballot, first: Slot, values: Vec<Option<V>>) {
         if !self.follow(ballot) {
             return;
         }
@@ -50,18 +44,11 @@ impl<V: Data> Group<V> {
                 self.out.push(Action::Persist(GroupRecord::Accepted(slot, ballot, value)));
             }
         }
-        self.send(from, GroupMessage::Accepted { ballot, first, count });
+        self.send(ballot.node, GroupMessage::Accepted { ballot, first, count });
     }
 
     /// Handles a heartbeat: learns chosen values, and confirms that the sender may still lead.
-    pub(super) fn on_lead(
-        &mut self,
-        from: NodeId,
-        ballot: Ballot,
-        round: u64,
-        chosen: Slot,
-        last: Slot,
-    ) {
+    pub(super) fn on_lead(&mut self, ballot: Ballot, round: u64, chosen: Slot, last: Slot) {
         if !self.follow(ballot) {
             return;
         }
@@ -72,7 +59,7 @@ impl<V: Data> Group<V> {
         while has < last && self.has_accepted(has.next(), ballot) {
             has = has.next();
         }
-        self.send(from, GroupMessage::Follow { ballot, round, has, last });
+        self.send(ballot.node, GroupMessage::Follow { ballot, round, has, last });
     }
 
     /// Checks whether this node has accepted the value proposed for `slot` in this ballot.

@@ -147,7 +147,7 @@ impl Spanner {
                 }
             }
             // The home must record this answer: another attempt of the session may commit.
-            Reply::Aborted(reason) => self.decide(number, None, Response::Aborted { reason }, cx),
+            Reply::Aborted(reason) => self.decide(number, Response::Aborted { reason }, cx),
             Reply::Failed(reason) => self.finish(number, None, refused(&reason), cx),
             Reply::Decided { time: None, response, .. } => self.finish(number, None, response, cx),
             Reply::Decided { txn, time: Some(time), response } => {
@@ -171,18 +171,14 @@ impl Spanner {
         let Some(attempt) = self.attempts.get_mut(&number) else { return };
         let fresh = if self.config.has(Bug::SecondHandTime) { 0 } else { now.latest };
         let (time, ops) = (attempt.time.max(fresh), std::mem::take(&mut attempt.results).ops());
-        self.decide(number, Some(time), Response::CommittedAt { ops, time }, cx);
+        self.decide(number, Response::CommittedAt { ops, time }, cx);
     }
 
-    fn decide(
-        &mut self,
-        number: u64,
-        time: Option<Timestamp>,
-        response: Response,
-        cx: &mut Cx<'_>,
-    ) {
+    fn decide(&mut self, number: u64, response: Response, cx: &mut Cx<'_>) {
         let Some(attempt) = self.attempts.get(&number) else { return };
         let session = attempt.client.and_then(|(_, session)| session);
+        let time =
+            if let Response::CommittedAt { time, .. } = response { Some(time) } else { None };
         let command = Command::Decide { txn: attempt.txn, time, response, session };
         self.enter(number, Phase::Decide, [(attempt.groups[0], command)].into(), cx);
     }

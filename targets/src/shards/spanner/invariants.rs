@@ -85,8 +85,8 @@ impl GroupHistory {
 }
 
 impl Invariants {
-    fn check_clock(&mut self, id: NodeId, node: &Spanner, now: Timestamp) -> Checked {
-        let error = node.clock.time() - now;
+    fn check_clock(&mut self, node: &Spanner, now: Timestamp) -> Checked {
+        let (id, error) = (node.config.id, node.clock.time() - now);
         if error != node.clock.offset() {
             self.faulty.insert(id);
         }
@@ -107,12 +107,8 @@ impl Invariants {
     }
 
     /// Checks the groups, and returns a violation of the real-time order if there is one.
-    fn check_groups(
-        &mut self,
-        id: NodeId,
-        node: &Spanner,
-        now: Timestamp,
-    ) -> Result<Option<Broken>, Broken> {
+    fn check_groups(&mut self, node: &Spanner, now: Timestamp) -> Result<Option<Broken>, Broken> {
+        let id = node.config.id;
         let mut late = None;
         // A leader that decides alone may lose its last steps in a power failure.
         for (group, shard) in (0..).zip(&node.shards).filter(|it| !decides_alone(&it.1.replica)) {
@@ -188,8 +184,8 @@ impl Observer<Spanner> for Invariants {
             return Ok(());
         };
         let now = micros(EPOCH.0 + view.now().0);
-        self.check_clock(id, node, now)?;
-        let mut late = self.check_groups(id, node, now)?;
+        self.check_clock(node, now)?;
+        let mut late = self.check_groups(node, now)?;
         for effect in *effects {
             late = late.or(self.check_reply(id, effect, now));
         }
