@@ -100,8 +100,12 @@ fn follows(history: &History, path: &[&str]) -> bool {
 fn orders_agree_with_all_paths() {
     let check = |history: &History| orders::check(history, &orders::Options::default());
     agree(check, random, |history| {
-        // Without any `place`, it is an excerpt.
-        let is_whole = history.ops().any(|op| op.f().as_str() == "place");
+        // If it mentions the order but has no `place`, it is an excerpt.
+        let mentions = |op: OpView<'_>| {
+            op.key().is_some() || ["orders", "effects"].iter().any(|it| !list(&op, it).is_empty())
+        };
+        let is_whole =
+            history.ops().any(|op| op.f().as_str() == "place") || !history.ops().any(mentions);
         verdict(!is_whole || PATHS.iter().any(|path| follows(history, path)), is_whole.into())
     });
 }
