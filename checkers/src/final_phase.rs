@@ -244,10 +244,10 @@ impl KeyPhase {
         let last: BTreeMap<_, _> = last.map(|op| (node(&op), op)).collect();
         let is_empty = |it: &Value| it.is_null() || *it == 0.into() || it.as_items() == Some(&[]);
         let contents = |op: &OpView<'_>| op.output().filter(|it| !is_empty(it)).map(plain);
+        let ends: BTreeMap<_, _> = reads().filter(counts).map(|op| (replica(&op), op)).collect();
         let differs = |op: &OpView<'_>| {
-            let is_other = |it: OpView<'_>| contents(&it) != contents(op);
-            Some(op.invoke.index) > self.change
-                && reads().filter(counts).map(is_other).min() == Some(true)
+            let is_other = |it: &OpView<'_>| contents(it) != contents(op);
+            Some(op.invoke.index) > self.change && ends.values().map(is_other).min() == Some(true)
         };
         let behind = last.into_values().filter(|op| !answered.contains(node(op)) && differs(op));
         let early = early.chain(behind).filter(|op| !node(op).is_empty());

@@ -551,8 +551,10 @@ fn leniently(
 /// Checks whether registers only ever hold `null`, and a write has other fields.
 fn has_no_values(history: &History) -> bool {
     let is_null = |op: OpView<'_>| op.input().is_null() && op.output().is_none_or(Value::is_null);
-    history.ops().all(|op| matches!(op.verb(), "read" | "write") && is_null(op))
-        && history.ops().any(|op| op.verb() == "write" && !op.invoke.extra().is_empty())
+    history.ops().all(|op| matches!(op.verb(), "cas" | "read" | "write") && is_null(op))
+        && history
+            .ops()
+            .any(|op| matches!(op.f().as_str(), "write" | "put") && !op.invoke.extra().is_empty())
         && history.initial().is_null()
 }
 

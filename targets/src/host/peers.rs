@@ -16,7 +16,7 @@ use crate::erased::{Data, Payload};
 use crate::node::NodeId;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt, stream};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
@@ -25,11 +25,11 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::codec::{FramedRead, FramedWrite, LengthDelimitedCodec};
 
-/// The maximum number of connections from peers.
+/// The maximum number of connections from peers. Beyond it, the oldest is closed.
 const CONNECTIONS_MAX: usize = 256;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A connection ends if its data is not acknowledged for this many milliseconds.
@@ -140,20 +140,20 @@ pub(super) async fn listen(
     parse: Parser<(NodeId, Payload)>,
     inbox: mpsc::Sender<InboxItem>,
 ) {
-    let mut connections = JoinSet::new();
+    let (mut connections, mut by_age) = (JoinSet::new(), VecDeque::<AbortHandle>::new());
     loop {
         while connections.try_join_next().is_some() {}
-        if connections.len() >= CONNECTIONS_MAX {
-            connections.join_next().await;
-        }
+        by_age.retain(|it| !it.is_finished());
+        // A connection that its peer gave up during a partition never ends here.
+        by_age.drain(..by_age.len().saturating_sub(CONNECTIONS_MAX)).for_each(|it| it.abort());
         match listener.accept().await {
             Ok((stream, from)) => {
                 let (peers, inbox) = (Arc::clone(&peers), inbox.clone());
-                connections.spawn(async move {
+                by_age.push_back(connections.spawn(async move {
                     if let Err(why) = receive(stream, &peers, checksum, parse, &inbox).await {
                         tracing::warn!("closed the peer connection from {from}: {why}");
                     }
-                });
+                }));
             }
             Err(error) => {
                 tracing::warn!("cannot accept a peer's connection: {error}");

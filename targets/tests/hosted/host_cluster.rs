@@ -87,10 +87,14 @@ async fn three_nodes_exchange_messages() {
         prepared.push((options, sockets));
     }
     let addrs: Vec<_> = prepared.iter().map(|(o, s)| (o.id, s.peer_addr)).collect();
-    let mut nodes = Vec::new();
+    let (mut nodes, mut abandoned) = (Vec::new(), Vec::new());
     for (mut options, sockets) in prepared {
         options.peers = addrs.iter().copied().filter(|(id, _)| *id != options.id).collect();
         nodes.push(Running::start(&options, sockets));
+        // After many partitions, n1 has more connections than it keeps, which nobody will close.
+        while abandoned.len() < 270 {
+            abandoned.push(TcpStream::connect(addrs[0].1).await.unwrap());
+        }
     }
     let mut client = client(ids.into_iter().zip(nodes.iter().map(|node| node.client)));
     for (number, writer) in (1..).zip(ids) {

@@ -96,7 +96,6 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses
         ("add" | "insert" | "remove" | "delete" | "contains", [item, Value::Bool(_)]) => {
             item.clone()
         }
-        (_, [holder, Value::Bool(_)]) if is_of_lock => holder.clone(),
         _ if is_of_lock && *value == Value::Bool(false) => Value::Null,
         ("contains", _) if matches!(value, Value::Bool(_)) => Value::Null,
         // A status does not show which element was removed. That matters unless none was.

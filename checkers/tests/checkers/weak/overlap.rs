@@ -137,7 +137,7 @@ pub(crate) fn is_read_too_early(history: &History) -> bool {
 }
 
 /// Returns whether a node has no final read, although its last read began after all changes and
-/// found something else than every final read.
+/// found something else than the last final read of each other node.
 pub(crate) fn is_left_behind(history: &History) -> bool {
     let (reads, changes): (Vec<_>, Vec<_>) =
         history.ops().partition(|it| it.f().as_str() == "read");
@@ -146,7 +146,8 @@ pub(crate) fn is_left_behind(history: &History) -> bool {
     let answers = || reads.iter().filter(|op| op.output().is_some());
     let empty = [Value::Null, Value::Int(0), Value::list(Vec::new())];
     let found = |op: &OpView<'_>| op.output().filter(|it| !empty.contains(it)).cloned();
-    let finals = final_reads(history);
+    let finals = final_reads(history).into_iter().map(|op| (op.invoke.node(), op));
+    let finals: Vec<_> = finals.collect::<BTreeMap<_, _>>().into_values().collect();
     answers().any(|op| {
         let is_here = |other: &OpView<'_>| other.invoke.node() == op.invoke.node();
         op.invoke.node().is_some()

@@ -125,14 +125,12 @@ pub(in crate::checking) fn of_excerpt(
 fn may_be_refusal(history: &History) -> bool {
     let (mut unconfirmed, mut has_invocations) = (BTreeSet::new(), false);
     for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
+        let hold = (op.key(), op.process(), op.input());
+        let is_copied = !op.input().is_null() && op.output() == Some(op.input());
         match (op.verb(), op.lacks_invocation()) {
-            ("acquire", true)
-                if op.output().is_some_and(|it| !it.is_null() && it == op.input()) =>
-            {
-                _ = unconfirmed.insert((op.key(), op.process()))
-            }
+            ("acquire", true) if is_copied => _ = unconfirmed.insert(hold),
             ("acquire", false) => has_invocations = true,
-            ("release", _) => _ = unconfirmed.remove(&(op.key(), op.process())),
+            ("release", _) => _ = unconfirmed.remove(&hold),
             _ => {}
         }
     }

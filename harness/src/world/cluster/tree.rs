@@ -16,22 +16,21 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Before SIGKILL, all processes are stopped, so that none can start another that would escape.
 pub(crate) fn signal(root: Pid, signal: Signal) -> Result<(), Errno> {
     match signal {
-        Signal::SIGSTOP => return stop(root),
-        Signal::SIGKILL => stop(root)?,
-        _ => {}
+        Signal::SIGSTOP => stop(root).map(drop),
+        Signal::SIGKILL => send(&stop(root)?, signal),
+        _ => send(&descendants(root), signal),
     }
-    send(&descendants(root), signal)
 }
 
-/// Stops all descendants. Repeats until there are no new ones, because processes may start others
-/// until they are stopped.
-fn stop(root: Pid) -> Result<(), Errno> {
+/// Stops all descendants, and returns them. Repeats until there are no new ones, because processes
+/// may start others until they are stopped.
+fn stop(root: Pid) -> Result<Vec<Pid>, Errno> {
     let mut stopped = BTreeSet::new();
     loop {
-        let mut new = descendants(root);
-        new.retain(|pid| stopped.insert(*pid));
+        let all = descendants(root);
+        let new: Vec<Pid> = all.iter().copied().filter(|pid| stopped.insert(*pid)).collect();
         if new.is_empty() {
-            return Ok(());
+            return Ok(all);
         }
         send(&new, Signal::SIGSTOP)?;
     }

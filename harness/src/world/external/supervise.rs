@@ -131,11 +131,12 @@ fn reap(main: Pid) -> Result<Option<u8>> {
 fn kill_descendants() {
     const TRIES: u32 = 500;
     for _ in 0..TRIES {
-        // An error is retried as well.
-        let _ = tree::signal(Pid::this(), Signal::SIGKILL);
+        // This comes first, because listing all processes takes longer than most commands.
         if reap(Pid::this()).is_err() {
             return; // there are no children
         }
+        // An error is retried as well.
+        let _ = tree::signal(Pid::this(), Signal::SIGKILL);
         std::thread::sleep(std::time::Duration::from_millis(10));
     }
 }
