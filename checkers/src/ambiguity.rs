@@ -354,9 +354,12 @@ pub fn change_of_other_keys(history: &History) -> impl Fn(&Anomaly) -> Option<St
     }
 }
 
-/// Describes a change of other keys that no checker has compared with the later reads of those.
+/// Describes a change of other keys that no checker has compared with the later reads of those,
+/// or the field that keeps checkers from distinguishing keys.
 pub fn unchecked_change(history: &History) -> Option<String> {
-    history.may_have_keys().then_some(())?;
+    if !history.may_have_keys() {
+        return misnamed_key(history);
+    }
     history.ops().find(|op| op.key().is_none() || names_keys(op))?;
     let find = find_foreign_change(history);
     let has_result = |op: &OpView<'_>| op.output().is_some_and(|v| !v.is_null() && v != op.input());

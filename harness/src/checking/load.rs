@@ -67,7 +67,9 @@ impl LoadedHistory {
     /// Returns why no model can be decided, if the argument of an operation is missing.
     pub fn unclear(&self) -> Option<String> {
         if has_no_values(&self.history) {
-            return Some("No operation has a value. Record it in the field `value`".to_owned());
+            return Some(
+                "All values are null. If they are in another field, rename it `value`".to_owned(),
+            );
         }
         // The reader marks such a history, so others need no pass over their operations.
         self.history.events().first()?.field("excerpt")?;

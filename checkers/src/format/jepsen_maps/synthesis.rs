@@ -97,7 +97,7 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses
             item.clone()
         }
         _ if is_of_lock && *value == Value::Bool(false) => Value::Null,
-        ("contains", _) if matches!(value, Value::Bool(_)) => Value::Null,
+        ("contains", _) if matches!(value, Value::Bool(_) | Value::Int(0 | 1)) => Value::Null,
         // A status does not show which element was removed. That matters unless none was.
         ("remove" | "delete", _) if *value == Value::Bool(true) => Value::Null,
         ("remove" | "delete", _) if has_statuses && *value != Value::Bool(false) => Value::Null,

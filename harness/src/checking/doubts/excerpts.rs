@@ -197,15 +197,18 @@ fn extends(new: &Value, old: &Value) -> bool {
 
 /// Checks whether the writes of registers may have a status in place of their values: none has an
 /// invocation, all have the same result, and reads found only other values. A single write counts
-/// only if its result is of another type.
+/// only if its result is of another type. Or one lacks its invocation, and others return a status.
 fn may_lack_value(history: &History) -> bool {
     let done = |f| history.ops().filter(move |op| op.outcome == EventType::Ok && op.verb() == f);
     let Some(status) = done("write").next().map(|op| op.input()) else { return false };
     let found = || done("read").filter_map(|op| op.output()).filter(|value| !value.is_null());
     let repeats = done("write").nth(1).is_some();
-    done("write").all(|op| op.lacks_invocation() && op.input() == status)
-        && found().all(|value| value != status && value.as_items().is_none())
-        && found().any(|value| repeats || value.kind() != status.kind())
+    let has_status =
+        |op: OpView<'_>| op.output().is_some_and(|it| !it.is_null() && it != op.input());
+    done("write").any(|op| op.lacks_invocation()) && done("write").any(has_status)
+        || done("write").all(|op| op.lacks_invocation() && op.input() == status)
+            && found().all(|value| value != status && value.as_items().is_none())
+            && found().any(|value| repeats || value.kind() != status.kind())
 }
 
 /// Checks whether an excerpt tries to write a value that it has tried or read before, or has a list

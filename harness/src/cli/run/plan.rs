@@ -23,12 +23,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-/// The upper limit of random seeds, which keeps them short to type.
-const RANDOM_SEED_MAX: u64 = 1 << 32;
-
 /// Returns a random seed that is short to type.
 pub(in crate::cli) fn random_seed() -> u64 {
-    rand::random_range(0..RANDOM_SEED_MAX)
+    rand::random::<u32>().into()
 }
 
 /// Returns the plan for a target, and its target file if it has one.

@@ -21,6 +21,7 @@ mod system;
 use super::shell::Shell;
 use crate::world::cluster::tree;
 use anyhow::{Context, Result, ensure};
+use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, geteuid};
@@ -95,7 +96,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let child = command.spawn().context("cannot start the command")?;
     let main = Pid::from_raw(child.id().cast_signed());
     loop {
-        let ended = reap(main)?;
+        let ended = reap(main).inspect_err(|_| kill_descendants())?;
         if ended.is_some() && args.detach {
             return Ok(ExitCode::from(ended.unwrap_or_default()));
         }
@@ -119,7 +120,7 @@ fn reap(main: Pid) -> Result<Option<u8>> {
                 return Ok(Some(killed_by(signal)));
             }
             Ok(WaitStatus::StillAlive) => return Ok(None),
-            Ok(_) | Err(nix::errno::Errno::EINTR) => {}
+            Ok(_) | Err(Errno::EINTR) => {}
             Err(errno) => return Err(errno).context("cannot wait for the command"),
         }
     }
@@ -132,7 +133,7 @@ fn kill_descendants() {
     const TRIES: u32 = 500;
     for _ in 0..TRIES {
         // This comes first, because listing all processes takes longer than most commands.
-        if reap(Pid::this()).is_err() {
+        if reap(Pid::this()).is_err_and(|it| it.downcast_ref() == Some(&Errno::ECHILD)) {
             return; // there are no children
         }
         // An error is retried as well.
