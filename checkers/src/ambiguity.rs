@@ -40,17 +40,17 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| late_init(history))
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
-        .or_else(|| misnamed_key(history))
         .or_else(|| wrapped_values(history))
         .or_else(|| encoded_change(history))
         .or_else(|| may_have_batches(history).then(|| BATCHES.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
 }
 
-/// Names a field that seems to take the place of a missing `key`.
-fn misnamed_key(history: &History) -> Option<String> {
+/// Names a field that seems to take the place of a missing `key`. Transactions need none.
+pub fn misnamed_key(history: &History) -> Option<String> {
     let ops = history.ops().take_while(|_| history.may_have_fields());
-    let mut fields = ops.filter(|op| op.key().is_none()).flat_map(|op| op.invoke.extra());
+    let ops = ops.filter(|op| op.key().is_none() && op.f().as_str() != "txn");
+    let mut fields = ops.flat_map(|op| op.invoke.extra());
     let (name, _) = fields.find(|it| matches!(it.0.as_str(), "k" | "K" | "Key" | "KEY"))?;
     Some(format!("An operation has no `key`, but a field `{name}`. Rename it if that is the key"))
 }
@@ -354,12 +354,9 @@ pub fn change_of_other_keys(history: &History) -> impl Fn(&Anomaly) -> Option<St
     }
 }
 
-/// Describes a change of other keys that no checker has compared with the later reads of those,
-/// or the field that keeps checkers from distinguishing keys.
+/// Describes a change of other keys that no checker has compared with the later reads of those.
 pub fn unchecked_change(history: &History) -> Option<String> {
-    if !history.may_have_keys() {
-        return misnamed_key(history);
-    }
+    history.may_have_keys().then_some(())?;
     history.ops().find(|op| op.key().is_none() || names_keys(op))?;
     let find = find_foreign_change(history);
     let has_result = |op: &OpView<'_>| op.output().is_some_and(|v| !v.is_null() && v != op.input());

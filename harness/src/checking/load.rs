@@ -10,6 +10,7 @@ use crate::terminal::output::is_same;
 use crate::usage::{file_error, usage_error, usage_error_from};
 use anyhow::{Context, Result, ensure};
 use flate2::bufread::MultiGzDecoder;
+use quorate_checkers::ambiguity;
 use quorate_checkers::format::{self, Format};
 use quorate_checkers::history::jsonl::LINE_MAX;
 use quorate_checkers::history::{
@@ -64,7 +65,7 @@ impl LoadedHistory {
         verdict
     }
 
-    /// Returns why no model can be decided, if the argument of an operation is missing.
+    /// Returns why no model can be decided, if the key or the value of an operation is missing.
     pub fn unclear(&self) -> Option<String> {
         if has_no_values(&self.history) {
             return Some(
@@ -72,8 +73,13 @@ impl LoadedHistory {
             );
         }
         // The reader marks such a history, so others need no pass over their operations.
-        self.history.events().first()?.field("excerpt")?;
-        let op = without_argument(&self.history)?;
+        let op = self
+            .history
+            .events()
+            .first()?
+            .field("excerpt")
+            .and_then(|_| without_argument(&self.history));
+        let Some(op) = op else { return ambiguity::misnamed_key(&self.history) };
         Some(format!(
             "The {} of client {} lacks its invocation, so its argument is unknown. Check the \
              history with its invocations",

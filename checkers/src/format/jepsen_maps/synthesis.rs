@@ -90,6 +90,8 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses
         return Value::List(steps.iter().map(request).collect());
     }
     let is_of_lock = matches!(verb(f, || value), "acquire" | "release");
+    let is_answer = matches!(value, Value::Bool(_))
+        || completion.kind == EventType::Ok && matches!(value, Value::Int(0 | 1));
     match (f, steps) {
         _ if ASKS.contains(&verb(f, || value)) => Value::Null,
         _ if has_argument == Some(false) && ANSWERED.contains(&f) => Value::Null,
@@ -97,7 +99,7 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses
             item.clone()
         }
         _ if is_of_lock && *value == Value::Bool(false) => Value::Null,
-        ("contains", _) if matches!(value, Value::Bool(_) | Value::Int(0 | 1)) => Value::Null,
+        ("contains", _) if is_answer => Value::Null,
         // A status does not show which element was removed. That matters unless none was.
         ("remove" | "delete", _) if *value == Value::Bool(true) => Value::Null,
         ("remove" | "delete", _) if has_statuses && *value != Value::Bool(false) => Value::Null,

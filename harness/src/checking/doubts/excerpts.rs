@@ -126,7 +126,8 @@ fn may_be_refusal(history: &History) -> bool {
     let (mut unconfirmed, mut has_invocations) = (BTreeSet::new(), false);
     for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
         let hold = (op.key(), op.process(), op.input());
-        let is_copied = !op.input().is_null() && op.output() == Some(op.input());
+        let is_copied =
+            !matches!(op.input(), Value::Null | Value::Bool(_)) && op.output() == Some(op.input());
         match (op.verb(), op.lacks_invocation()) {
             ("acquire", true) if is_copied => _ = unconfirmed.insert(hold),
             ("acquire", false) => has_invocations = true,
