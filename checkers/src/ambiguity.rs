@@ -2,7 +2,7 @@
 
 use crate::final_phase::{key_text, of_key};
 use crate::findings::missing_argument;
-use crate::history::{ADDS, ASKS, EventType, History, OpIndex, OpView, TAKES};
+use crate::history::{ADDS, ASKS, EventType, EventView, History, OpIndex, OpView, TAKES};
 use crate::invariants::{encoded_change, feed, is_log, polled_values};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
@@ -46,11 +46,22 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
 }
 
-/// Names a field that seems to take the place of a missing `key`. Transactions need none.
-pub fn misnamed_key(history: &History) -> Option<String> {
-    let ops = history.ops().take_while(|_| history.may_have_fields());
-    let ops = ops.filter(|op| op.key().is_none() && op.f().as_str() != "txn");
-    let mut fields = ops.flat_map(|op| op.invoke.extra());
+/// Returns advice if other fields seem to take the place of `value`, or of a missing `key`.
+pub fn misnamed_field(history: &History) -> Option<String> {
+    history.may_have_fields().then_some(())?;
+    let is_null = |op: OpView<'_>| op.input().is_null() && op.output().is_none_or(Value::is_null);
+    let has_fields = |op: OpView<'_>| {
+        matches!(op.f().as_str(), "write" | "put") && !op.invoke.extra().is_empty()
+    };
+    if history.ops().all(|op| matches!(op.verb(), "cas" | "read" | "write") && is_null(op))
+        && history.ops().any(has_fields)
+        && history.initial().is_null()
+    {
+        return Some("All values are null. If they are in another field, rename it `value`".into());
+    }
+    let ops = history.ops().filter(|op| op.key().is_none());
+    let mut fields =
+        ops.flat_map(|op| op.complete.into_iter().chain([op.invoke])).flat_map(EventView::extra);
     let (name, _) = fields.find(|it| matches!(it.0.as_str(), "k" | "K" | "Key" | "KEY"))?;
     Some(format!("An operation has no `key`, but a field `{name}`. Rename it if that is the key"))
 }

@@ -63,13 +63,6 @@ struct Times {
     doubtful: BTreeSet<(KeyId, ValueId)>,
 }
 
-impl Times {
-    /// Returns whether these are two transactions of the same database.
-    fn are_rivals(&self, one: TxnId, other: TxnId) -> bool {
-        one != other && self.databases[one.0 as usize] == self.databases[other.0 as usize]
-    }
-}
-
 /// Returns whether any committed transaction has the timestamp of its snapshot.
 pub fn has_timestamps(history: &History) -> bool {
     let mut committed = history.ops().filter(|op| op.outcome == EventType::Ok);
@@ -240,11 +233,15 @@ fn rewind(registers: &ReadsFrom<'_>, times: &Times, sessions: bool) -> Result<()
     let mut keys = vec![Key::default(); table.keys()];
     // For each node the latest timestamp of its session up to it, after which it must commit.
     let mut floors = vec![None; registers.len()];
-    let moments = moments(table, times);
+    let (moments, database) = (moments(table, times), |id: TxnId| times.databases[id.0 as usize]);
     for group in moments.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)).chain([&[][..]]).rev() {
+        let mut counts = BTreeMap::<_, usize>::new();
+        for step in group.iter().filter(|it| it.1 == STEP) {
+            *counts.entry(database(step.2)).or_default() += 1;
+        }
         for &(time, kind, id) in group {
             let node = nodes[nodes.partition_point(|node| registers.row(*node) < id)];
-            let is_exact = kind != STEP || !group.iter().any(|it| times.are_rivals(it.2, id));
+            let is_exact = kind != STEP || counts[&database(id)] == 1;
             // The next writer may share the timestamp of a snapshot, or of writers that tie.
             let floor = Some((time, if kind == STEP && is_exact { STEP } else { COMMITS }));
             let end = registers.session_nodes(registers.session(node)).end as usize;

@@ -67,19 +67,11 @@ impl LoadedHistory {
 
     /// Returns why no model can be decided, if the key or the value of an operation is missing.
     pub fn unclear(&self) -> Option<String> {
-        if has_no_values(&self.history) {
-            return Some(
-                "All values are null. If they are in another field, rename it `value`".to_owned(),
-            );
-        }
         // The reader marks such a history, so others need no pass over their operations.
-        let op = self
-            .history
-            .events()
-            .first()?
-            .field("excerpt")
-            .and_then(|_| without_argument(&self.history));
-        let Some(op) = op else { return ambiguity::misnamed_key(&self.history) };
+        let mark = self.history.events().first()?.field("excerpt");
+        let Some(op) = mark.and_then(|_| without_argument(&self.history)) else {
+            return ambiguity::misnamed_field(&self.history);
+        };
         Some(format!(
             "The {} of client {} lacks its invocation, so its argument is unknown. Check the \
              history with its invocations",
@@ -554,16 +546,6 @@ fn leniently(
         loaded.history.set_excerpt();
     }
     Ok(loaded)
-}
-
-/// Checks whether registers only ever hold `null`, and a write has other fields.
-fn has_no_values(history: &History) -> bool {
-    let is_null = |op: OpView<'_>| op.input().is_null() && op.output().is_none_or(Value::is_null);
-    history.ops().all(|op| matches!(op.verb(), "cas" | "read" | "write") && is_null(op))
-        && history
-            .ops()
-            .any(|op| matches!(op.f().as_str(), "write" | "put") && !op.invoke.extra().is_empty())
-        && history.initial().is_null()
 }
 
 /// Returns an operation that lacks its invocation, and whose completion does not show its argument.

@@ -59,8 +59,7 @@ fn delete_at_exit(deployment: &Deployment, run_keys: RunKeys, served: &Arc<Atomi
     at_exit(move || match delete_keys(&deployment, &run_keys) {
         // Otherwise there is hardly anything to delete, and the cause is known.
         Err(why) if served.load(Ordering::Relaxed) => {
-            let id = run_keys.prefix().trim_start_matches("quorate").trim_matches('-');
-            errln!("cannot delete the keys of this run, whose names contain {id}: {why}");
+            errln!("cannot delete this run's keys, whose names contain {}: {why}", run_keys.id());
         }
         _ => {}
     })

@@ -226,5 +226,5 @@ fn a_run_whose_server_dies_is_not_valid() {
     server.process.kill().unwrap();
     let ran = Ran::from(run.wait_with_output().unwrap());
     assert!(ran.expect(1).stdout.contains("At the end, n1 left requests"), "{}", ran.stdout);
-    assert!(ran.stderr.contains("cannot delete the keys of this run"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("cannot delete this run's keys"), "{}", ran.stderr);
 }

@@ -135,12 +135,12 @@ pub fn refusal<'a>(op: &OpView<'a>) -> Option<Option<&'a Value>> {
     const REASON: &str = "precondition-failed";
     let items = op.complete?.error().and_then(Value::as_list).unwrap_or_default();
     let reason = op.error_label();
-    // A text or a map is a message, unless the register holds such values.
+    // A text, a list or a map is a message, unless the register holds such values.
     let arguments = op.input().as_list().unwrap_or_default();
     let words = |value: &Value| value.as_str().map(|text| text.split_whitespace().take(2).count());
     let is_alike = |a: &Value, b: &Value| a.kind() == b.kind() && words(a) == words(b);
     let is_value = |seen: &Value| {
-        let is_plain = seen.as_str().is_none() && seen.as_map().is_none();
+        let is_plain = seen.as_str().is_none() && !matches!(seen, Value::List(_) | Value::Map(_));
         is_plain || arguments.iter().any(|argument| is_alike(argument, seen))
     };
     // An empty text may be a message, or the missing key that was expected.

@@ -29,7 +29,7 @@ pub(in crate::transactions) fn despite_deletes(
     report: &CheckerReport,
     check: Check<'_>,
 ) -> Option<Vec<Anomaly>> {
-    let (deletes, mut certain) = (deletes_in_doubt(table), report.anomalies.clone());
+    let (deletes, mut certain) = (deletes_in_doubt(table, report), report.anomalies.clone());
     certain.retain(|anomaly| within(table, &deletes, anomaly).is_empty());
     // Garbage may turn out to be an initial value, and then proves nothing.
     if certain.iter().any(|it| it.kind != "garbage-read") {
@@ -61,7 +61,7 @@ fn may_vanish(
     if report.valid != Valid::False {
         return true;
     }
-    let deletes = deletes_in_doubt(table);
+    let deletes = deletes_in_doubt(table, report);
     let all = report.anomalies.iter().map(|anomaly| within(table, &deletes, anomaly));
     let fewest = all.min_by_key(Vec::len).unwrap_or_default();
     fewest.into_iter().any(|at| {
@@ -76,7 +76,10 @@ fn may_vanish(
     })
 }
 
-fn deletes_in_doubt(table: &Table) -> Deletes {
+/// Looks only at the transactions of anomalies, because each delete costs a pass over its own.
+fn deletes_in_doubt(table: &Table, report: &CheckerReport) -> Deletes {
+    let blamed: BTreeSet<_> =
+        report.anomalies.iter().flat_map(|it| &it.ops).map(|it| it.0).collect();
     let not_failed = || table.ids().filter(|id| table.txn(*id).outcome != Outcome::Fail);
     // An initial row is there for its only delete.
     let (mut is_initial, mut counts) = (vec![false; table.keys()], vec![0_usize; table.keys()]);
@@ -94,8 +97,8 @@ fn deletes_in_doubt(table: &Table) -> Deletes {
         for (at, op) in ops.iter().enumerate().filter(|(_, op)| op.action == Action::Delete) {
             let key = op.key.0 as usize;
             if (!is_initial[key] || counts[key] > 1)
+                && let Some(event) = table.event(id.0).filter(|it| blamed.contains(it))
                 && !shows_row(table, ops, at, &writes)
-                && let Some(event) = table.event(id.0)
             {
                 deletes.entry(event).or_default().push((start + at, table.txn(id).outcome));
             }

@@ -13,10 +13,8 @@ use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::slice;
 
-const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens, sums or \
-                       statuses instead of their arguments. Check the whole history";
-const STATUSES: &str = "An operation lacks its invocation, and its result may be a status or the \
-                        contents, not the added item. Check the whole history, with invocations";
+const STATUSES: &str = "An operation lacks its invocation, and its result may be a status, a sum or \
+                        a token instead of its argument. Check the whole history, with invocations";
 const EXCERPT: &str = "The history is an excerpt, and may show effects of operations that it does \
                        not contain. Check the whole history. If no change is missing, say with \
                        --initial what the database held (`null` for nothing)";
@@ -59,28 +57,7 @@ pub(in crate::checking) fn of_excerpt(
         return Some(if op.f().as_str() == "init" { ROWS } else { STEPS }.to_owned());
     }
     let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
-    let lacks_amount = |op: OpView<'_>| {
-        let is_refused = counts && op.output() == Some(&Value::Bool(false));
-        let has_amount =
-            op.verb() == "add" || op.verb() == "acquire" && (is_refused || !op.input().is_null());
-        op.lacks_invocation() && has_amount && op.outcome != EventType::Fail
-    };
-    let has_token = |op: OpView<'_>| op.short_result().is_some_and(Value::is_number);
-    let is_granted = |op: &OpView<'_>| op.output().is_some_and(|it| *it != Value::Bool(false));
-    let mut granted = history.ops().filter(|op| op.verb() == "acquire").filter(is_granted);
-    let has_tokens = objects.contains(&ModelKind::OwnedLock)
-        && (history.ops().any(has_token)
-            || granted.all(|op| op.lacks_invocation() && op.input().is_number()));
-    // If no `acquire` names a holder, the number in the result of a `release` is a status.
-    let is_status =
-        |op: OpView<'_>| op.verb() == "release" && op.lacks_invocation() && op.input().is_number();
-    let has_statuses = history.ops().any(is_status)
-        && history.ops().all(|op| op.verb() != "acquire" || op.input().is_null());
-    let lacks_amounts = (counts || has_tokens) && history.ops().any(lacks_amount);
-    if has_statuses || lacks_amounts || may_be_refusal(history) {
-        return Some(AMOUNTS.to_owned());
-    }
-    if may_lack_item(history) || may_lack_value(history) {
+    if may_lack_arguments(history, counts) {
         return Some(STATUSES.to_owned());
     }
     // No earlier operation explains a transaction that contradicts itself.
@@ -120,24 +97,6 @@ pub(in crate::checking) fn of_excerpt(
         .then(|| EXCERPT.to_owned())
 }
 
-/// Checks whether the invocation of an `acquire` was cut off, and no `release` shows that its
-/// result is the holder. It may be a code such as -1 or `"busy"`.
-fn may_be_refusal(history: &History) -> bool {
-    let (mut unconfirmed, mut has_invocations) = (BTreeSet::new(), false);
-    for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
-        let hold = (op.key(), op.process(), op.input());
-        let is_copied =
-            !matches!(op.input(), Value::Null | Value::Bool(_)) && op.output() == Some(op.input());
-        match (op.verb(), op.lacks_invocation()) {
-            ("acquire", true) if is_copied => _ = unconfirmed.insert(hold),
-            ("acquire", false) => has_invocations = true,
-            ("release", _) => _ = unconfirmed.remove(&hold),
-            _ => {}
-        }
-    }
-    has_invocations && !unconfirmed.is_empty()
-}
-
 /// Checks whether operations may be missing. That is also so if a change of unknown outcome lacks
 /// its invocation: its completion may have a message such as `timed-out` in place of the argument.
 pub(in crate::checking) fn is_excerpt(history: &History) -> bool {
@@ -158,58 +117,58 @@ fn changes_argument(op: &OpView<'_>) -> bool {
     op.complete.is_some_and(|end| end.value() != op.input() && repeats(end.value()))
 }
 
-/// Checks whether an invocation that the reader added may have a status in place of its item. The
-/// results of its kind count as items if they repeat the arguments. Without any argument, they must
-/// differ from each other, and another operation must have found one of them. A boolean or `null`
-/// is never an item. If most further appends to a key extend another result, they may be contents.
-fn may_lack_item(history: &History) -> bool {
+/// Checks whether a result that the reader copied into a missing invocation may be no argument.
+/// Nothing shows that for a lock, or for an object that `counts`.
+fn may_lack_arguments(history: &History, counts: bool) -> bool {
+    let is_unclear = |op: OpView<'_>| match op.verb() {
+        "acquire" | "release" => counts || !matches!(op.input(), Value::Null | Value::Bool(_)),
+        f => counts && f == "add",
+    };
+    let mut cut = history.ops().filter(|op| op.outcome != EventType::Fail && op.lacks_invocation());
+    cut.any(is_unclear) || ADDS.into_iter().chain(["write"]).any(|f| may_lack_value(history, f))
+}
+
+/// Checks whether a successful `f` without its invocation may have a status in place of its value.
+/// If others have invocations, all must return their arguments. Otherwise, another operation must
+/// have found one of the results. Items must also differ, and not look like growing contents.
+fn may_lack_value(history: &History, f: &str) -> bool {
     let done = || history.ops().filter(|op| op.outcome == EventType::Ok);
-    let of_rows = linearizable::has_rows(history).then_some("write");
-    ADDS.into_iter().chain(of_rows).any(|f| {
-        let (cut, whole): (Vec<_>, Vec<_>) =
-            done().filter(|op| op.verb() == f).partition(OpView::lacks_invocation);
-        if cut.iter().any(|op| matches!(op.input(), Value::Bool(_) | Value::Null)) {
-            return true;
-        }
-        if cut.is_empty() || !whole.is_empty() {
-            return !cut.is_empty() && whole.iter().any(|op| op.output() != Some(op.input()));
-        }
-        let results: BTreeSet<_> = cut.iter().map(|op| (op.key(), op.input())).collect();
-        let finds = |op: OpView<'_>| {
-            let has_status =
-                matches!(op.verb(), "contains" | "delete" | "remove") && !op.input().is_null();
-            let found = op.output().filter(|_| !has_status).unwrap_or(op.input());
-            let items = found.as_items().unwrap_or_default().iter();
-            items.chain([found, op.input()]).any(|item| results.contains(&(op.key(), item)))
-        };
-        let pairs = results.iter().zip(results.iter().skip(1)).filter(|(old, new)| old.0 == new.0);
-        let longer = pairs.clone().filter(|(old, new)| extends(new.1, old.1)).count();
-        results.len() < cut.len()
-            || f == "append" && 2 * longer > pairs.count()
-            || !done().filter(|op| op.verb() != f).any(finds)
-    })
+    let (cut, whole): (Vec<_>, Vec<_>) =
+        done().filter(|op| op.verb() == f).partition(OpView::lacks_invocation);
+    if cut.is_empty() {
+        return false;
+    }
+    let has_items = f != "write" || linearizable::has_rows(history);
+    if has_items && cut.iter().any(|op| matches!(op.input(), Value::Bool(_) | Value::Null)) {
+        return true;
+    } else if !whole.is_empty() {
+        return whole.iter().any(|op| op.output() != Some(op.input()));
+    }
+    let results: BTreeSet<_> = cut.iter().map(|op| (op.key(), op.input())).collect();
+    let finds = |op: OpView<'_>| {
+        let has_status =
+            matches!(op.verb(), "cas" | "contains" | "delete" | "remove") && !op.input().is_null();
+        let found = op.output().filter(|_| !has_status).unwrap_or(op.input());
+        let items = found.as_items().unwrap_or_default().iter();
+        items.chain([found, op.input()]).any(|item| results.contains(&(op.key(), item)))
+    };
+    let mut others = done().filter(|op| op.verb() != f);
+    if !has_items {
+        // Whatever was written, it does not explain a read of `null`.
+        let is_blank = |op: OpView<'_>| op.verb() == "read" && op.output() == Some(&Value::Null);
+        return cut.iter().all(|op| op.input() == cut[0].input())
+            && !others.clone().all(is_blank)
+            && !others.any(finds);
+    }
+    let pairs = results.iter().zip(results.iter().skip(1)).filter(|(old, new)| old.0 == new.0);
+    let longer = pairs.clone().filter(|(old, new)| extends(new.1, old.1)).count();
+    results.len() < cut.len() || f == "append" && 2 * longer > pairs.count() || !others.any(finds)
 }
 
 /// Checks whether a text or a list begins with another one.
 fn extends(new: &Value, old: &Value) -> bool {
     new.as_str().zip(old.as_str()).is_some_and(|(new, old)| new.starts_with(old))
         || new.as_list().zip(old.as_list()).is_some_and(|(new, old)| new.starts_with(old))
-}
-
-/// Checks whether the writes of registers may have a status in place of their values: none has an
-/// invocation, all have the same result, and reads found only other values. A single write counts
-/// only if its result is of another type. Or one lacks its invocation, and others return a status.
-fn may_lack_value(history: &History) -> bool {
-    let done = |f| history.ops().filter(move |op| op.outcome == EventType::Ok && op.verb() == f);
-    let Some(status) = done("write").next().map(|op| op.input()) else { return false };
-    let found = || done("read").filter_map(|op| op.output()).filter(|value| !value.is_null());
-    let repeats = done("write").nth(1).is_some();
-    let has_status =
-        |op: OpView<'_>| op.output().is_some_and(|it| !it.is_null() && it != op.input());
-    done("write").any(|op| op.lacks_invocation()) && done("write").any(has_status)
-        || done("write").all(|op| op.lacks_invocation() && op.input() == status)
-            && found().all(|value| value != status && value.as_items().is_none())
-            && found().any(|value| repeats || value.kind() != status.kind())
 }
 
 /// Checks whether an excerpt tries to write a value that it has tried or read before, or has a list
@@ -297,7 +256,7 @@ mod tests {
     #[test]
     fn a_token_is_no_number_of_permits() {
         let why = of_excerpt(&log("0 :ok :acquire 9\n"), &[ModelKind::Semaphore], &[], &[]);
-        assert_eq!(why.as_deref(), Some(AMOUNTS));
+        assert_eq!(why.as_deref(), Some(STATUSES));
     }
 
     #[test]
@@ -314,7 +273,7 @@ mod tests {
             ("1 :ok :add 1\n2 :ok :add 2", "[1]", false),
         ] {
             let text = format!("{adds}\n0 :invoke :read nil\n0 :ok :read {seen}\n");
-            assert_eq!(may_lack_item(&log(&text)), is_doubted, "{text}");
+            assert_eq!(may_lack_arguments(&log(&text), false), is_doubted, "{text}");
         }
     }
 
@@ -324,13 +283,13 @@ mod tests {
             ("true true", "2", true),
             ("1 1", "2", true),
             ("true", "2", true),
-            ("1", "2", false),
+            ("1", "2", true),
             ("1 3", "2", false),
             ("true true", "nil", false),
         ] {
             let writes = written.split(' ').flat_map(|value| ["0 :ok :write ", value, "\n"]);
             let text = writes.chain(["0 :ok :read ", seen, "\n"]).collect::<String>();
-            assert_eq!(may_lack_value(&log(&text)), is_doubted, "{text}");
+            assert_eq!(may_lack_value(&log(&text), "write"), is_doubted, "{text}");
         }
     }
 

@@ -164,12 +164,13 @@ fn without_outcomes(history: &History) -> Vec<Window> {
         let (first, done) = (action[0], action.get(1).unwrap_or(&action[0]));
         let f = first.f().as_str();
         let (verb, rest) = f.split_at(f.find('-').unwrap_or(f.len()));
-        let [kill, stop, start] =
-            ["kill", "stop", "start"].map(|it| firsts.get(&*format!("{it}{rest}")));
+        let [kill, stop, start, restart] =
+            ["kill", "stop", "start", "restart"].map(|it| firsts.get(&*format!("{it}{rest}")));
         let down = text::label(&format!("kill{rest}"));
         let role = match verb {
             "kill" | "stop" if kill.is_some() && f != "stop" => FaultEvent::Begins(down),
-            "start" | "restart" | "recover" if kill.is_some() => FaultEvent::Ends(down),
+            "restart" | "recover" if kill.is_some() => FaultEvent::Ends(down),
+            "start" if kill.is_some() && restart.is_none() => FaultEvent::Ends(down),
             // A `start` may be the repair of what was stopped before.
             "start" if stop < start && !FaultKind::ALL.iter().any(|it| it.events()[0] == f) => {
                 FaultEvent::Other
@@ -331,6 +332,7 @@ mod tests {
         assert_eq!(spans("start kill pause kill start resume"), ["kill 1-4", "pause 2-5"]);
         assert_eq!(spans("kill-kv start-kv kill recover start"), ["kill-kv 0-1", "kill 2-3"]);
         assert_eq!(spans("stop-packet start-packet kill start stop"), ["packet 1-4", "kill 2-3"]);
+        assert_eq!(spans("kill restart start stop"), ["kill 0-1", "fault 2-3"]);
         std::assert_matches!(spans("stop-db start-db stop-db start-db start")[..], []);
     }
 

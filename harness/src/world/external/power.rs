@@ -22,6 +22,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::OnceLock;
+use std::time::{Duration, Instant};
 
 static ENTERED: OnceLock<Result<(), String>> = OnceLock::new();
 
@@ -118,7 +119,18 @@ impl Disk {
     pub(in crate::world) fn lose_unsynced(&self) -> Result<()> {
         match self {
             Disk::Image(image) => image.lose_unsynced(),
-            Disk::Folder(folder) => Ok(folder.lose_unsynced()?),
+            Disk::Folder(folder) => folder.lose_unsynced(),
+        }
+    }
+}
+
+/// Repeats an attempt for as long as the kernel may take to release the files of ended processes.
+fn once_released<T>(attempt: impl Fn() -> Result<T>) -> Result<T> {
+    let until = Instant::now() + Duration::from_secs(5);
+    loop {
+        match attempt() {
+            Err(_) if Instant::now() < until => std::thread::sleep(Duration::from_millis(10)),
+            ended => return ended,
         }
     }
 }

@@ -43,6 +43,11 @@ impl RunKeys {
         &self.prefix
     }
 
+    /// Returns the part that the names of all keys and tables contain.
+    pub fn id(&self) -> String {
+        format!("{:x}", self.clients)
+    }
+
     /// Returns the keys that requests have used so far.
     pub fn used(&self) -> BTreeSet<String> {
         locked(&self.used).clone()

@@ -18,13 +18,14 @@
 #[cfg_attr(not(target_os = "linux"), path = "supervise/portable.rs")]
 mod system;
 
-use super::shell::Shell;
+use super::shell::{Shell, nobody};
 use crate::world::cluster::tree;
 use anyhow::{Context, Result, ensure};
 use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, geteuid};
+use std::os::unix::fs::fchown;
 use std::os::unix::process::{CommandExt, parent_id};
 use std::process::{Command, ExitCode};
 use tokio::process;
@@ -65,6 +66,11 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     signals.thread_block()?;
     if args.first {
         system::prepare_namespace()?;
+    }
+    if args.namespace && args.unprivileged && geteuid().is_root() {
+        // Only its owner may open a node's log again, as `/dev/stderr`. Few nodes need that.
+        let owner = Some(nobody().0.as_raw());
+        let _ = (fchown(std::io::stdout(), owner, None), fchown(std::io::stderr(), owner, None));
     }
     let mut command = if args.namespace && system::enter_namespace() {
         Shell { unprivileged: args.unprivileged }.supervise(&["--first"], &args.script)?

@@ -10,7 +10,7 @@ mod server;
 #[cfg(test)]
 mod tests;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use fuser::{
     BackgroundSession, Config, FileAttr, FileHandle, FileType, INodeNo, MountOption, RenameFlags,
     Session, TimeOrNow,
@@ -85,9 +85,17 @@ impl Folder {
         self.files.lock().past.clear();
     }
 
-    /// Resets every file to its synced state. No process may have one open.
-    pub(super) fn lose_unsynced(&self) -> io::Result<()> {
-        self.files.lock().lose_unsynced()
+    /// Resets every file to its synced state. Fails if one stays open, because its user could still
+    /// sync what was lost.
+    pub(super) fn lose_unsynced(&self) -> Result<()> {
+        super::once_released(|| {
+            let mut files = self.files.lock();
+            let is_held = |ino| usize::from(files.held.contains(ino));
+            let is_free = files.open.iter().all(|(ino, (_, users))| *users == is_held(ino));
+            ensure!(is_free, "a process that is not part of the node has a file in {{data}} open");
+            Ok(files.lose_unsynced())
+        })??;
+        Ok(())
     }
 }
 

@@ -15,16 +15,11 @@ use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 /// The maximum size of the file system. Its file is sparse and only takes the space that is used.
 const SIZE: u64 = 16 << 30;
-/// How long the kernel may take to release a file system whose processes have ended.
-const UNMOUNT_MAX: Duration = Duration::from_secs(5);
 /// How many seconds the copy of the data may take at the end.
 const COPY_MAX_S: &str = "10";
-/// The pause between two attempts.
-const UNMOUNT_EVERY: Duration = Duration::from_millis(10);
 
 /// A disk image, mounted at a folder. Dropping it moves the data to the folder itself.
 #[derive(Debug)]
@@ -63,13 +58,7 @@ impl Image {
     }
 
     fn unmount(&self) -> Result<()> {
-        let until = Instant::now() + UNMOUNT_MAX;
-        loop {
-            match run(Command::new("umount").arg(&self.folder)) {
-                Err(_) if Instant::now() < until => std::thread::sleep(UNMOUNT_EVERY),
-                ended => return ended,
-            }
-        }
+        super::once_released(|| run(Command::new("umount").arg(&self.folder)))
     }
 
     pub(super) fn sync(&self) -> io::Result<()> {
