@@ -50,20 +50,24 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
 pub fn misnamed_field(history: &History) -> Option<String> {
     history.may_have_fields().then_some(())?;
     let is_null = |op: OpView<'_>| op.input().is_null() && op.output().is_none_or(Value::is_null);
-    let has_fields = |op: OpView<'_>| {
-        matches!(op.f().as_str(), "write" | "put") && !op.invoke.extra().is_empty()
+    let stores = |op: OpView<'_>| {
+        ADDS.contains(&op.verb()) || matches!(op.f().as_str(), "write" | "w" | "put" | "set")
     };
-    if history.ops().all(|op| matches!(op.verb(), "cas" | "read" | "write") && is_null(op))
-        && history.ops().any(has_fields)
+    if history.ops().all(is_null)
+        && history.ops().any(stores)
+        && history.ops().any(|op| fields(op).next().is_some())
         && history.initial().is_null()
     {
         return Some("All values are null. If they are in another field, rename it `value`".into());
     }
-    let ops = history.ops().filter(|op| op.key().is_none());
-    let mut fields =
-        ops.flat_map(|op| op.complete.into_iter().chain([op.invoke])).flat_map(EventView::extra);
-    let (name, _) = fields.find(|it| matches!(it.0.as_str(), "k" | "K" | "Key" | "KEY"))?;
+    let mut names = history.ops().filter(|op| op.key().is_none()).flat_map(fields);
+    let name = names.find(|it| matches!(*it, "k" | "K" | "Key" | "KEY"))?;
     Some(format!("An operation has no `key`, but a field `{name}`. Rename it if that is the key"))
+}
+
+/// Returns the names of the extra fields of an operation.
+fn fields(op: OpView<'_>) -> impl Iterator<Item = &str> {
+    op.complete.into_iter().chain([op.invoke]).flat_map(EventView::extra).map(|it| it.0.as_str())
 }
 
 const ROWS: &str = "Changes returned rows with one item, and the history may be right if these are \

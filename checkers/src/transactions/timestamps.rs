@@ -235,13 +235,12 @@ fn rewind(registers: &ReadsFrom<'_>, times: &Times, sessions: bool) -> Result<()
     let mut floors = vec![None; registers.len()];
     let (moments, database) = (moments(table, times), |id: TxnId| times.databases[id.0 as usize]);
     for group in moments.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)).chain([&[][..]]).rev() {
-        let mut counts = BTreeMap::<_, usize>::new();
-        for step in group.iter().filter(|it| it.1 == STEP) {
-            *counts.entry(database(step.2)).or_default() += 1;
-        }
+        let steps = group.iter().filter(|it| it.1 == STEP).map(|it| database(it.2));
+        let mut seen = BTreeSet::new();
+        let tied: BTreeSet<_> = steps.filter(|it| !seen.insert(*it)).collect();
         for &(time, kind, id) in group {
             let node = nodes[nodes.partition_point(|node| registers.row(*node) < id)];
-            let is_exact = kind != STEP || counts[&database(id)] == 1;
+            let is_exact = kind != STEP || !tied.contains(&database(id));
             // The next writer may share the timestamp of a snapshot, or of writers that tie.
             let floor = Some((time, if kind == STEP && is_exact { STEP } else { COMMITS }));
             let end = registers.session_nodes(registers.session(node)).end as usize;

@@ -138,8 +138,7 @@ impl<'a> Interpreter<'a> {
         // At rate 0, Maelstrom lets the user watch the nodes on their own.
         let is_generated = plan.script.is_none() && !(plan.is_maelstrom() && plan.rate <= 0.0);
         // The load ends at a fixed time, or the main loop ends it when the schedule is over.
-        let extends = self.run.completes_schedule || !plan.nemesis_min.is_zero();
-        let extends = extends && !plan.is_simulated();
+        let extends = self.run.completes_schedule && !plan.is_simulated();
         let (length, limit) =
             if extends { (Duration::MAX, length) } else { (length, Duration::MAX) };
         let mut load = if is_generated {

@@ -336,9 +336,7 @@ impl World for Simulated {
     fn state(&mut self) -> State<'_> {
         self.role_changes.extend(self.cluster.take_role_changes());
         let (statuses, role_changes) = (self.current_statuses(), &self.role_changes);
-        // As with processes, the load begins only when all nodes have booted.
-        let is_up = statuses.len() == self.cluster.members().count();
-        let is_ready = self.stage == Stage::Healed || is_up && statuses.values().any(|it| it.ready);
+        let is_ready = self.stage == Stage::Healed || statuses.values().any(|status| status.ready);
         State { time: self.now, statuses, role_changes, is_ready, sent: Value::Null }
     }
 

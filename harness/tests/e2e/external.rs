@@ -179,7 +179,7 @@ fn a_target_file_can_start_bundled_nodes() {
         nodes = 3
         start = '''exec {quorate} node raft-kv --id {{node}} --members {{all:{{node}}}} {{bug}} \
           --listen {{ip}}:4000 --peer-listen {{ip}}:4001 --data {{data}} \
-          {{peers:--peer {{node}}={{ip}}:4001 }}'''
+          {{peers:--peer {{node}}={{ip}}:4001 }} >>/dev/stderr'''
         client = "http://{{ip}}:4000"
         options = {{ bug = "" }}
         "#

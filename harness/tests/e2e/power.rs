@@ -115,6 +115,19 @@ fn files_and_folders_work_after_their_removal() {
     assert!(ran.stderr.contains("ALL CALLS WORK"), "{}", ran.stderr);
 }
 
+/// Its next sync would succeed, although the data is gone.
+#[test]
+fn a_client_with_an_open_file_prevents_a_power_cut() {
+    let bench = Bench::new();
+    let target = r#"
+        start = 'sleep 1000'
+        ready = 'true'
+        client = '''exec 3>{data}/f; while read op; do echo '{"type":"ok"}'; done'''"#;
+    std::fs::write(bench.folder.path().join("f.toml"), target).unwrap();
+    let ran = bench.as_ordinary_user(&format!("run f.toml -n 1 {CUTS}"), "666");
+    assert!(ran.stdout.contains("has a file in {data} open"), "{}{}", ran.stdout, ran.stderr);
+}
+
 #[test]
 fn a_data_folder_that_was_replaced_cannot_lose_power() {
     let Some(bench) = bench_with(&["redis-server"]) else { return };

@@ -741,7 +741,7 @@ fn a_run_that_was_sorted_or_lacks_invocations_has_other_readings() {
         (2, 0, "ok", "inc", json!(2)),
         (3, 0, "ok", "read", json!(2)),
     ];
-    for (events, reason) in [(sorted, "have the same time"), (sums, "Operations lack")] {
+    for (events, reason) in [(sorted, "have the same time"), (sums, "lacks its invocation")] {
         let begin = json!({"time": 0, "process": "nemesis", "type": "info", "f": "main-phase"});
         let mut text = begin.to_string();
         for (at, process, kind, f, value) in events {

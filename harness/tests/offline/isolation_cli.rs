@@ -959,7 +959,7 @@ fn the_completions_of_additions_may_have_sums() {
     let path = folder.path().join("counter.edn");
     let lines = "add 1 1; add 1 2; read nil 2".split("; ").flat_map(events);
     fs::write(&path, lines.filter(|line| line.contains(":ok")).collect::<String>()).unwrap();
-    expect(&path, &[], 2, "sums");
+    expect(&path, &[], 2, "a sum");
 }
 
 #[test]

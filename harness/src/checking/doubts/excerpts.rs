@@ -129,35 +129,37 @@ fn may_lack_arguments(history: &History, counts: bool) -> bool {
 }
 
 /// Checks whether a successful `f` without its invocation may have a status in place of its value.
-/// If others have invocations, all must return their arguments. Otherwise, another operation must
-/// have found one of the results. Items must also differ, and not look like growing contents.
+/// All values must be of one type. If others have invocations, all must return their arguments.
+/// Otherwise, writes must differ or be found. Items must do both, and not look like growing lists.
 fn may_lack_value(history: &History, f: &str) -> bool {
     let done = || history.ops().filter(|op| op.outcome == EventType::Ok);
     let (cut, whole): (Vec<_>, Vec<_>) =
         done().filter(|op| op.verb() == f).partition(OpView::lacks_invocation);
-    if cut.is_empty() {
-        return false;
-    }
-    let has_items = f != "write" || linearizable::has_rows(history);
-    if has_items && cut.iter().any(|op| matches!(op.input(), Value::Bool(_) | Value::Null)) {
+    let Some(first) = cut.first().map(OpView::input) else { return false };
+    let is_status = |it: &Value| matches!(it, Value::Bool(_) | Value::Null) || it.has_error();
+    if cut.iter().any(|op| is_status(op.input()))
+        || cut.iter().chain(&whole).any(|op| op.input().kind() != first.kind())
+    {
         return true;
     } else if !whole.is_empty() {
         return whole.iter().any(|op| op.output() != Some(op.input()));
     }
     let results: BTreeSet<_> = cut.iter().map(|op| (op.key(), op.input())).collect();
     let finds = |op: OpView<'_>| {
-        let has_status =
-            matches!(op.verb(), "cas" | "contains" | "delete" | "remove") && !op.input().is_null();
-        let found = op.output().filter(|_| !has_status).unwrap_or(op.input());
+        let found = match (op.verb(), op.input()) {
+            ("cas", Value::List(both)) => both.first().unwrap_or(op.input()),
+            ("contains" | "delete" | "remove", item) if !item.is_null() => item,
+            (_, input) => op.output().unwrap_or(input),
+        };
         let items = found.as_items().unwrap_or_default().iter();
         items.chain([found, op.input()]).any(|item| results.contains(&(op.key(), item)))
     };
     let mut others = done().filter(|op| op.verb() != f);
-    if !has_items {
-        // Whatever was written, it does not explain a read of `null`.
+    if f == "write" && !linearizable::has_rows(history) {
+        // As a status, 1 means success, and no written value explains a read of `null`.
         let is_blank = |op: OpView<'_>| op.verb() == "read" && op.output() == Some(&Value::Null);
-        return cut.iter().all(|op| op.input() == cut[0].input())
-            && !others.clone().all(is_blank)
+        return cut.iter().all(|op| op.input() == first)
+            && !(*first == Value::Int(1) && others.clone().all(is_blank))
             && !others.any(finds);
     }
     let pairs = results.iter().zip(results.iter().skip(1)).filter(|(old, new)| old.0 == new.0);
@@ -285,7 +287,7 @@ mod tests {
             ("true", "2", true),
             ("1", "2", true),
             ("1 3", "2", false),
-            ("true true", "nil", false),
+            ("1", "nil", false),
         ] {
             let writes = written.split(' ').flat_map(|value| ["0 :ok :write ", value, "\n"]);
             let text = writes.chain(["0 :ok :read ", seen, "\n"]).collect::<String>();
