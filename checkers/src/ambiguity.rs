@@ -2,12 +2,15 @@
 
 use crate::final_phase::{key_text, of_key};
 use crate::findings::missing_argument;
-use crate::history::{ADDS, ASKS, EventType, EventView, History, OpIndex, OpView, TAKES};
+use crate::history::{
+    ADDS, ASKS, EventType, EventView, History, INHERITED, OpIndex, OpView, TAKES,
+};
 use crate::invariants::{encoded_change, feed, is_log, polled_values};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
 use crate::verdict::Anomaly;
 use crate::{linearizable, recovery};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
 
@@ -49,25 +52,43 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
 /// Returns advice if other fields seem to take the place of `value`, or of a missing `key`.
 pub fn misnamed_field(history: &History) -> Option<String> {
     history.may_have_fields().then_some(())?;
-    let is_null = |op: OpView<'_>| op.input().is_null() && op.output().is_none_or(Value::is_null);
-    let stores = |op: OpView<'_>| {
-        ADDS.contains(&op.verb()) || matches!(op.f().as_str(), "write" | "w" | "put" | "set")
-    };
-    if history.ops().all(is_null)
-        && history.ops().any(stores)
-        && history.ops().any(|op| fields(op).next().is_some())
-        && history.initial().is_null()
-    {
-        return Some("All values are null. If they are in another field, rename it `value`".into());
-    }
     let mut names = history.ops().filter(|op| op.key().is_none()).flat_map(fields);
-    let name = names.find(|it| matches!(*it, "k" | "K" | "Key" | "KEY"))?;
-    Some(format!("An operation has no `key`, but a field `{name}`. Rename it if that is the key"))
+    if let Some(name) = names.find(|it| matches!(*it, "k" | "K" | "Key" | "KEY")) {
+        return Some(format!(
+            "An operation has no `key`, but a field `{name}`. Rename it if that is the key"
+        ));
+    }
+    let has_value = |op: &OpView<'_>| {
+        let value = if ASKS.contains(&op.verb()) { op.output() } else { Some(op.input()) };
+        value.is_some_and(|it| !it.is_null())
+    };
+    // A field that also occurs beside values, such as a host or a latency, is none itself.
+    let beside: LazyCell<BTreeSet<_>, _> =
+        LazyCell::new(|| history.ops().filter(has_value).flat_map(fields).collect());
+    // The holder of a lock may write without a value.
+    let names = history.names();
+    let stores = ADDS.into_iter().chain(["echo", "put", "set", "w", "write"]);
+    let mut needs_value = stores.chain(ASKS).chain(["get", "r"]).filter(|f| names.contains(f));
+    needs_value.find_map(|f| {
+        let own = || history.ops().filter(|op| op.f().as_str() == f);
+        (!history.is_run() && !names.contains("acquire") && !own().any(|op| has_value(&op)))
+            .then_some(())?;
+        let name = own().flat_map(fields).find(|it| !beside.contains(it))?;
+        Some(format!(
+            "No `{f}` has a `value`. If its field `{name}` is that, rename it; otherwise remove it"
+        ))
+    })
 }
 
-/// Returns the names of the extra fields of an operation.
+/// Returns the names of the foreign fields in the invocation and the result of an operation.
 fn fields(op: OpView<'_>) -> impl Iterator<Item = &str> {
-    op.complete.into_iter().chain([op.invoke]).flat_map(EventView::extra).map(|it| it.0.as_str())
+    let events = op.complete.filter(|_| op.outcome == EventType::Ok).into_iter().chain([op.invoke]);
+    let is_own = |name: &str| {
+        INHERITED.contains(&name)
+            || name.starts_with("original-")
+            || matches!(name, "final?" | "from-start" | "synthetic")
+    };
+    events.flat_map(EventView::extra).map(|it| it.0.as_str()).filter(move |it| !is_own(it))
 }
 
 const ROWS: &str = "Changes returned rows with one item, and the history may be right if these are \

@@ -288,10 +288,10 @@ fn sections<'a>(
                 }
             }
             "release" => {
-                // The cleanup after a refused attempt does not end an abandoned hold.
-                let is_other = |it: &Section<'_>| it.acquire.input() != op.input();
-                let is_cleanup = of_value() == Some(own.1) && open.get(&own).is_some_and(is_other);
-                if !is_cleanup && let Some(section) = hold.and_then(|hold| open.remove(&hold)) {
+                // The cleanup after another attempt does not end an abandoned hold.
+                let fits = |it| open.get(&it).is_some_and(|it| it.acquire.input() == op.input());
+                let hold = hold.filter(|it| of_value() != Some(it.1) || fits(*it));
+                if let Some(section) = hold.and_then(|hold| open.remove(&hold)) {
                     done.entry(lock).or_default().push(Section { last: Some(op), ..section });
                 }
             }

@@ -59,18 +59,19 @@ impl LoadedHistory {
     pub fn check(&self, request: &Request) -> Verdict {
         let interrupted = remarks::of(&self.history, self.plan.as_ref());
         let restarts = self.run().and_then(|(plan, folder)| remarks::restarts(plan, folder));
-        let undecided = self.unclear().map(super::undecided);
+        let undecided = self.unclear(!super::is_storm(request)).map(super::undecided);
         let mut verdict = undecided.unwrap_or_else(|| super::check(&self.history, request));
         verdict.notes.extend(self.missing.iter().cloned().chain(interrupted).chain(restarts));
         verdict
     }
 
     /// Returns why no model can be decided, if the key or the value of an operation is missing.
-    pub fn unclear(&self) -> Option<String> {
+    /// Other fields cannot take their place unless the check `needs_values`.
+    pub fn unclear(&self, needs_values: bool) -> Option<String> {
         // The reader marks such a history, so others need no pass over their operations.
         let mark = self.history.events().first()?.field("excerpt");
         let Some(op) = mark.and_then(|_| without_argument(&self.history)) else {
-            return ambiguity::misnamed_field(&self.history);
+            return needs_values.then(|| ambiguity::misnamed_field(&self.history))?;
         };
         Some(format!(
             "The {} of client {} lacks its invocation, so its argument is unknown. Check the \

@@ -148,7 +148,7 @@ fn recorded(args: &Args, path: &Path) -> Result<Column> {
     let read = load::to_check(path, args.input.from, args.timeout)?;
     let (mut loaded, deadline) = read.ok_or_else(late)?;
     args.input.apply(&mut loaded)?;
-    if let Some(why) = loaded.unclear() {
+    if let Some(why) = loaded.unclear(true) {
         return Err(usage_error(format!("{}: {why}", path.display())));
     }
     if !args.options.output.quiet {

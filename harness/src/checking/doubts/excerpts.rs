@@ -4,7 +4,7 @@ use super::{UNCAUSED, has_appends, is_garbage, is_repeat, lacks_steps};
 use quorate_checkers::ambiguity::accesses;
 use quorate_checkers::final_phase::{self, FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::format::COBRA_DELETE;
-use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
+use quorate_checkers::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::transactions::{Workload, request};
 use quorate_checkers::value::Value;
@@ -148,6 +148,8 @@ fn may_lack_value(history: &History, f: &str) -> bool {
     let finds = |op: OpView<'_>| {
         let found = match (op.verb(), op.input()) {
             ("cas", Value::List(both)) => both.first().unwrap_or(op.input()),
+            // Its value may be the same status.
+            (f, _) if op.lacks_invocation() && !ASKS.contains(&f) => return false,
             ("contains" | "delete" | "remove", item) if !item.is_null() => item,
             (_, input) => op.output().unwrap_or(input),
         };

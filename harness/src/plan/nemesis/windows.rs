@@ -170,7 +170,7 @@ fn without_outcomes(history: &History) -> Vec<Window> {
         let role = match verb {
             "kill" | "stop" if kill.is_some() && f != "stop" => FaultEvent::Begins(down),
             "restart" | "recover" if kill.is_some() => FaultEvent::Ends(down),
-            "start" if open.contains_key(&down) || kill.is_some() && restart.is_none() => {
+            "start" if kill.is_some() && (restart.is_none() || stop.is_none()) => {
                 FaultEvent::Ends(down)
             }
             // A `start` may be the repair of what was stopped before.
@@ -334,7 +334,7 @@ mod tests {
         assert_eq!(spans("start kill pause kill start resume"), ["kill 1-4", "pause 2-5"]);
         assert_eq!(spans("kill-kv start-kv kill recover start"), ["kill-kv 0-1", "kill 2-3"]);
         assert_eq!(spans("stop-packet start-packet kill start stop"), ["packet 1-4", "kill 2-3"]);
-        assert_eq!(spans("kill restart start stop"), ["kill 0-1", "fault 2-3"]);
+        assert_eq!(spans("kill start restart stop"), ["kill 0-2", "fault 1-3"]);
         assert_eq!(spans("restart kill start kill start"), ["kill 1-2", "kill 3-4"]);
         std::assert_matches!(spans("stop-db start-db stop-db start-db start")[..], []);
     }
