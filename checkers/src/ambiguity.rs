@@ -24,6 +24,8 @@ const OBJECTS: &str = "Results have Java objects or shortened lists, whose text 
 /// The most separators of a result, from its end, before which an appended text is looked for.
 const ENDS_MAX: usize = 256;
 const SELECTS: [&str; 3] = ["contains", "delete", "remove"];
+/// The names of operations that usually have a value, besides [`ADDS`] and [`ASKS`].
+const WITH_VALUES: &str = "contains deq echo enq get offer put r remove set take w write";
 const BATCHES: &str = "A list may be a batch. Record each item as an operation with an invocation";
 /// The reason for [`History::without_open_clears`].
 pub const CLEARS: &str = "A transaction without a result writes null, and the history may be right \
@@ -66,13 +68,11 @@ pub fn misnamed_field(history: &History) -> Option<String> {
     let beside: LazyCell<BTreeSet<_>, _> =
         LazyCell::new(|| history.ops().filter(has_value).flat_map(fields).collect());
     // The holder of a lock may write without a value.
-    let names = history.names();
-    let stores = ADDS.into_iter().chain(["echo", "put", "set", "w", "write"]);
-    let mut needs_value = stores.chain(ASKS).chain(["get", "r"]).filter(|f| names.contains(f));
-    needs_value.find_map(|f| {
+    let names = Some(history.names()).filter(|it| !it.contains("acquire") && !history.is_run())?;
+    let needs_value = ADDS.into_iter().chain(ASKS).chain(WITH_VALUES.split(' '));
+    needs_value.filter(|f| names.contains(f)).find_map(|f| {
         let own = || history.ops().filter(|op| op.f().as_str() == f);
-        (!history.is_run() && !names.contains("acquire") && !own().any(|op| has_value(&op)))
-            .then_some(())?;
+        own().all(|op| !has_value(&op)).then_some(())?;
         let name = own().flat_map(fields).find(|it| !beside.contains(it))?;
         Some(format!(
             "No `{f}` has a `value`. If its field `{name}` is that, rename it; otherwise remove it"

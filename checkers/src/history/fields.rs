@@ -17,7 +17,8 @@ pub(crate) const F: &str = "the operation's name, a string";
 const NODE: &str = "a node's name or number";
 
 /// The names that people use instead of `value`, in any case.
-const VALUES: &str = "arg args data input output res response result ret return v val value values";
+const VALUES: &str = "amount arg args data delta element elements input item messages output res \
+                      response result ret return v val value values";
 
 /// Refuses a client's invocation or result that lacks `value`, if one of its `extra` fields seems
 /// to take that place. It would count as `null`, so any read might be right.

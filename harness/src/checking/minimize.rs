@@ -3,6 +3,7 @@
 use super::doubts::{Remaining, UNCAUSED, is_excerpt, reorder};
 use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
+use quorate_checkers::ambiguity::misnamed_field;
 use quorate_checkers::ambiguity::{accesses, change_of_other_keys};
 use quorate_checkers::checker::{
     self, BANK, COUNTER, Case, Claims, FEED, LOG, MONOTONIC, ORDERS, TIMESTAMPS, WATCH,
@@ -174,6 +175,8 @@ fn when_written(part: &History) -> History {
 fn is_beyond_doubt(part: History, whole: Whole<'_>) -> bool {
     if whole.request.starts_empty {
         return true;
+    } else if misnamed_field(&part).is_some() {
+        return false;
     }
     let (_, smaller) = check_part(part, whole);
     let certain = |verdict: &Verdict| -> BTreeSet<String> {

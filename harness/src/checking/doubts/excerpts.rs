@@ -150,8 +150,7 @@ fn may_lack_value(history: &History, f: &str) -> bool {
             ("cas", Value::List(both)) => both.first().unwrap_or(op.input()),
             // Its value may be the same status.
             (f, _) if op.lacks_invocation() && !ASKS.contains(&f) => return false,
-            ("contains" | "delete" | "remove", item) if !item.is_null() => item,
-            (_, input) => op.output().unwrap_or(input),
+            (f, input) => op.output().filter(|_| ASKS.contains(&f)).unwrap_or(input),
         };
         let items = found.as_items().unwrap_or_default().iter();
         items.chain([found, op.input()]).any(|item| results.contains(&(op.key(), item)))

@@ -170,7 +170,8 @@ fn without_outcomes(history: &History) -> Vec<Window> {
         let role = match verb {
             "kill" | "stop" if kill.is_some() && f != "stop" => FaultEvent::Begins(down),
             "restart" | "recover" if kill.is_some() => FaultEvent::Ends(down),
-            "start" if kill.is_some() && (restart.is_none() || stop.is_none()) => {
+            // Beside `restart`, a plain `start` and `stop` are a fault of their own.
+            "start" if kill.is_some() && (f != verb || restart.and(stop).is_none()) => {
                 FaultEvent::Ends(down)
             }
             // A `start` may be the repair of what was stopped before.
@@ -336,6 +337,7 @@ mod tests {
         assert_eq!(spans("stop-packet start-packet kill start stop"), ["packet 1-4", "kill 2-3"]);
         assert_eq!(spans("kill start restart stop"), ["kill 0-2", "fault 1-3"]);
         assert_eq!(spans("restart kill start kill start"), ["kill 1-2", "kill 3-4"]);
+        assert_eq!(spans("kill-db restart-db stop-db start-db"), ["kill-db 0-1", "kill-db 2-3"]);
         std::assert_matches!(spans("stop-db start-db stop-db start-db start")[..], []);
     }
 
