@@ -21,22 +21,8 @@ pub const OPTIONS: &[OptionSpec] = &[KEYS, ADD, READ];
 /// The largest number that one operation adds.
 const STEP_MAX: i64 = 5;
 
-/// The sign of the added numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Steps {
-    /// Only positive numbers.
-    Up,
-    /// Positive and negative numbers.
-    UpAndDown,
-}
-
-/// Creates a counter workload for these nodes.
-pub(crate) fn workload(
-    steps: Steps,
-    options: &Options,
-    seed: Seed,
-    nodes: &[NodeId],
-) -> Constructed {
+/// Creates a counter workload for these nodes. It adds only positive numbers, unless it `falls`.
+pub(crate) fn new(options: &Options, seed: Seed, nodes: &[NodeId], falls: bool) -> Constructed {
     let (add, read) = (options.weight(&ADD)?, options.weight(&READ)?);
     if add + read == 0 {
         return Err(OptionError("the weights `add` and `read` are both 0".into()));
@@ -49,7 +35,7 @@ pub(crate) fn workload(
             return Some(Invocation { key, ..Invocation::new("read") });
         }
         let size = rng.random_range(1..=STEP_MAX);
-        let down = steps == Steps::UpAndDown && rng.random_bool(0.5);
+        let down = falls && rng.random_bool(0.5);
         Some(Invocation { key, ..Invocation::new("add").value(if down { -size } else { size }) })
     });
     Ok(Box::new(Store::new(Object::Counter, load, nodes)))

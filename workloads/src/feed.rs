@@ -70,9 +70,8 @@ impl Workload for Feed {
         let seen = seen.filter(|(_, event)| missing.contains_key(event)).map(|(at, _)| at);
         let newest = seen.chain(missing.values().flatten().copied()).max().unwrap_or(0);
         let view = |node: &NodeId| await_view(*node, newest);
-        let read = |node: &NodeId| {
-            let (node, missing) = (*node, missing.clone());
-            Box::new(ReadAll { node, after: 0, until: 0, missing, seeker: None }) as Box<dyn Task>
+        let read = |node, after, until, missing| -> Box<dyn Task> {
+            Box::new(ReadAll { node, after, until, missing, seeker: None })
         };
         // A read from the beginning cannot stand in for a reader that is stuck at its position.
         let resume = |&node: &NodeId| {
@@ -82,12 +81,11 @@ impl Workload for Feed {
                 own.filter(|it| it.f().as_str() == "poll" && it.kind() == EventType::Invoke);
             let last = polls.filter(|it| readers.insert(it.process())).take(READERS);
             let positions: BTreeSet<i64> = last.filter_map(|it| it.value().as_int()).collect();
-            positions.into_iter().filter(|after| (1..newest).contains(after)).map(move |after| {
-                let (until, missing) = (newest, BTreeMap::new());
-                Box::new(ReadAll { node, after, until, missing, seeker: None }) as Box<dyn Task>
-            })
+            let behind = positions.into_iter().filter(|after| (1..newest).contains(after));
+            behind.map(move |after| read(node, after, newest, BTreeMap::new()))
         };
-        let reads = self.nodes.iter().map(read).chain(self.nodes.iter().flat_map(resume));
+        let reads = self.nodes.iter().map(|node| read(*node, 0, 0, missing.clone()));
+        let reads = reads.chain(self.nodes.iter().flat_map(resume));
         // The views come first, so that the polls return all events that they include.
         let views = self.nodes.iter().filter(|_| self.has_views).map(view).collect();
         FinalPhase::new(vec![views, reads.collect()])

@@ -12,19 +12,18 @@ mod calls;
 mod shop;
 
 pub use calls::{decode, encode};
+pub(crate) use shop::workload;
 
 use crate::finale::{FinalPhase, Progress, Task, repeated, until_ok};
 use crate::generator::{Combine, Generator, Invocation};
-use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Constructed, Workload};
+use crate::options::OptionSpec;
+use crate::workload::{Completion, Workload};
 use assignment::ClientAssignment;
 use quorate_checkers::final_phase::still_open;
 use quorate_checkers::history::{EventType, Events};
 use quorate_checkers::value::Value;
 use quorate_targets::api::{Outcome, Request, kv::Session};
-use quorate_targets::node::NodeId;
-use quorate_targets::seed::Seed;
-use shop::{Names, Shop, Weights};
+use shop::Shop;
 
 const CUSTOMERS: OptionSpec = OptionSpec::new("customers", "20", "customers in use at once");
 const ITEMS: OptionSpec = OptionSpec::new("items", "3", "items on sale at once");
@@ -42,24 +41,6 @@ const READ: OptionSpec = OptionSpec::new("read", "4", "weight of reads in the mi
 /// The options of this workload.
 pub const OPTIONS: &[OptionSpec] =
     &[CUSTOMERS, ITEMS, ORDERS_PER_CUSTOMER, ORDERS_PER_ITEM, PLACE, CANCEL, READ];
-
-/// Creates the workload.
-pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    let weight = |spec| options.weight(spec);
-    let weights =
-        Weights { place: weight(&PLACE)?, cancel: weight(&CANCEL)?, read: weight(&READ)? };
-    if weights.place == 0 {
-        let nothing = "the weight `place` is 0: there would be no orders to read or cancel";
-        return Err(OptionError(nothing.into()));
-    }
-    let names = |prefix, at_once, orders| {
-        let at_once = options.number(at_once, 1, 10_000)?;
-        options.number(orders, 1, u64::MAX).map(|orders| Names::new(prefix, at_once, orders))
-    };
-    let customers = names('c', &CUSTOMERS, &ORDERS_PER_CUSTOMER)?;
-    let items = names('i', &ITEMS, &ORDERS_PER_ITEM)?;
-    Ok(Box::new(Shop::new(weights, customers, items, seed.stream("main"), nodes)))
-}
 
 /// Waits until no order is in progress. The answer that some are is news if their number has
 /// changed. If it stays the same, they are stuck.

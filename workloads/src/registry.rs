@@ -1,13 +1,12 @@
 //! The table of all workloads. To add a workload, add its entry here.
 
-use crate::counter::{self, Steps};
 use crate::log::{self, Log};
 use crate::maelstrom::{self, without_final_phase};
 use crate::options::{OptionSpec, Options};
 use crate::txn::random::{self, Style};
 use crate::txn::{bank, causal_reverse, closed_predicate, g2, long_fork, monotonic, write_skew};
 use crate::workload::{Check, Constructed};
-use crate::{feed, list, lock, once, orders, queue, register, session, set, storm, watch};
+use crate::{counter, feed, list, lock, once, orders, queue, register, session, set, storm, watch};
 use quorate_checkers::checker;
 use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::Model;
@@ -160,7 +159,7 @@ pub const WORKLOADS: &[Entry] = &[
     Entry {
         name: "pn-counter",
         about: "like g-counter, with decrements",
-        construct: |options, seed, nodes| counter::workload(Steps::UpAndDown, options, seed, nodes),
+        construct: |options, seed, nodes| counter::new(options, seed, nodes, true),
         ..G_COUNTER
     },
     Entry {
@@ -323,7 +322,7 @@ const G_COUNTER: Entry = Entry {
     about: "increments of counters, whose exact sum must reach every node",
     options: counter::OPTIONS,
     checks: &[Check::By(&checker::COUNTER), CONVERGENCE, STATS],
-    construct: |options, seed, nodes| counter::workload(Steps::Up, options, seed, nodes),
+    construct: |options, seed, nodes| counter::new(options, seed, nodes, false),
 };
 
 /// Returns whether a workload uses all the data of a database, instead of keys of its own.

@@ -105,8 +105,6 @@ impl Generator for Load {
         }
         let key = event.key.clone().unwrap_or_default();
         self.removable.push_back((key, event.value.clone()));
-        if self.removable.len() > REMEMBERED_MAX {
-            self.removable.pop_front();
-        }
+        self.removable.retain_back(REMEMBERED_MAX);
     }
 }

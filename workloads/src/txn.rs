@@ -170,11 +170,18 @@ fn micro_ops(invocation: &Invocation) -> Vec<MicroOp> {
     invocation.value.as_list().unwrap_or_default().iter().filter_map(micro_op_of).collect()
 }
 
-/// Returns the micro-operations of an operation with the values that were read.
+/// Returns the micro-operations of an operation with the values that were read. Their keys keep
+/// the form that the history has.
 fn with_results(invocation: &Invocation, done: Vec<MicroOp>) -> Value {
     let requested = invocation.value.as_list().unwrap_or_default();
-    let results = requested.iter().filter(|op| micro_op_of(op).is_some()).zip(done);
-    Value::List(results.map(|(requested, done)| with_result(requested, done)).collect())
+    let pairs = requested.iter().filter(|op| micro_op_of(op).is_some()).zip(done);
+    let results = pairs.map(|(op, done)| match (op.as_list(), done) {
+        (Some([kind, key, _]), MicroOp(Kind::R, _, read)) => {
+            Value::list([kind.clone(), key.clone(), Value::from(read)])
+        }
+        _ => op.clone(),
+    });
+    Value::List(results.collect())
 }
 
 fn micro_op_of(value: &Value) -> Option<MicroOp> {
@@ -186,15 +193,4 @@ fn micro_op_of(value: &Value) -> Option<MicroOp> {
         _ => return None,
     };
     Some(micro_op(kind, key_text(key), value))
-}
-
-/// Returns the requested micro-operation with the value that was read. Its key keeps the form
-/// that the history has.
-fn with_result(requested: &Value, done: MicroOp) -> Value {
-    match (requested.as_list(), done) {
-        (Some([kind, key, _]), MicroOp(Kind::R, _, read)) => {
-            Value::list([kind.clone(), key.clone(), Value::from(read)])
-        }
-        _ => requested.clone(),
-    }
 }

@@ -89,6 +89,7 @@ impl<'a> Scanner<'a> {
         let Some(byte) = self.peek_at(depth)? else {
             return self.error("the text ends where a form was expected");
         };
+        let next = self.text.as_bytes().get(self.at + 1).copied();
         match byte {
             b'"' => text::string(self).map(Value::Str),
             b':' => self.keyword(),
@@ -98,14 +99,10 @@ impl<'a> Scanner<'a> {
             b'{' => self.map(depth, None),
             b'#' => self.dispatch(depth),
             b'0'..=b'9' => number::number(self),
-            b'-' | b'+' if self.digit_follows() => number::number(self),
+            b'-' | b'+' if matches!(next, Some(b'0'..=b'9')) => number::number(self),
             b']' | b')' | b'}' => self.error(format!("unmatched `{}`", char::from(byte))),
             _ => self.symbol(),
         }
-    }
-
-    fn digit_follows(&self) -> bool {
-        self.text.as_bytes().get(self.at + 1).is_some_and(u8::is_ascii_digit)
     }
 
     /// Consumes the text up to the next delimiter.

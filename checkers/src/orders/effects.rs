@@ -176,13 +176,11 @@ pub(super) fn done(step: &str) -> &str {
     }
 }
 
-/// Describes an order in parentheses.
-fn of(order: &Order<'_>) -> String {
-    let Some(details) = order.details else { return String::new() };
-    let field = |name| format!("{name} {}", details.get(name).unwrap_or(&Value::Null));
-    format!(" ({})", ["customer", "amount", "item", "quantity"].map(field).join(", "))
-}
-
+/// Creates a violation that describes the order in parentheses.
 fn violation(kind: &'static str, id: &str, order: &Order<'_>, what: &str) -> Violation {
-    Violation::of(kind, id, format!("Order {id} {what}{}", of(order)), order.first_ops())
+    let details = order.details.map_or_default(|details| {
+        let field = |name| format!("{name} {}", details.get(name).unwrap_or(&Value::Null));
+        format!(" ({})", ["customer", "amount", "item", "quantity"].map(field).join(", "))
+    });
+    Violation::of(kind, id, format!("Order {id} {what}{details}"), order.first_ops())
 }

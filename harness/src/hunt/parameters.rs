@@ -103,7 +103,7 @@ pub fn random_plan(fixed: &FixedParameters, seed: Seed) -> Result<Plan> {
     let rate = pick(rng, RATES);
     let length = Duration::from_millis(pick(rng, LENGTHS_MS));
     let interval = Duration::from_millis(pick(rng, INTERVALS_MS));
-    let faults = draw_faults(rng);
+    let mut faults = draw_faults(rng);
     let is_ideal = rng.random_ratio(1, 3);
     let at_leaders = rng.random_ratio(1, 3);
     let target = registry::find(fixed.target)?.variant(&fixed.bugs, &fixed.target_options);
@@ -155,7 +155,8 @@ pub fn random_plan(fixed: &FixedParameters, seed: Seed) -> Result<Plan> {
         clients_only: fixed.clients_only,
         ..Plan::new(fixed.target, fixed.workload, nodes)
     };
-    plan.draw_faults(&fixed.faults.clone().unwrap_or_else(|| add_rare_faults(rng, fixed, faults)));
+    add_rare_faults(rng, fixed, &mut faults);
+    plan.draw_faults(fixed.faults.as_ref().unwrap_or(&faults));
     if at_leaders && !plan.is_leaderless() {
         nemesis::aim_at_leaders(&mut plan.schedule);
     }
@@ -189,15 +190,10 @@ fn rare_workload_options(workload: &str, seed: Seed) -> BTreeMap<String, String>
 
 /// Adds wrong clocks and disturbed messages to some runs, unless the user has enabled a bug:
 /// built-in bugs are easier to find without them.
-fn add_rare_faults(
-    rng: &mut ChaCha8Rng,
-    fixed: &FixedParameters,
-    mut faults: Vec<FaultKind>,
-) -> Vec<FaultKind> {
+fn add_rare_faults(rng: &mut ChaCha8Rng, fixed: &FixedParameters, faults: &mut Vec<FaultKind>) {
     let rare = [FaultKind::Packet, FaultKind::Clock].into_iter();
     faults.extend(rare.filter(|_| rng.random_ratio(1, 4) && fixed.bugs.is_empty()));
     faults.sort_unstable();
-    faults
 }
 
 /// The faults to combine in every run.

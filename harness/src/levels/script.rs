@@ -41,7 +41,10 @@ pub(super) fn all() -> Vec<Script> {
                 }
             }
             (number, Some(script)) if let Ok(session) = number.parse() => {
-                script.steps.push(Step::of(session, rest));
+                let repeated = rest.strip_prefix('x').and_then(|text| text.split_once(' '));
+                let repeated = repeated.and_then(|(times, sql)| Some((times.parse().ok()?, sql)));
+                let (times, sql) = repeated.unwrap_or((1, rest));
+                script.steps.push(Step { session, times, sql: sql.into(), anomalous: Vec::new() });
             }
             (anomaly, _) => scripts.push(Script {
                 anomaly: anomaly.trim_end_matches(':').to_owned(),
@@ -52,15 +55,6 @@ pub(super) fn all() -> Vec<Script> {
         }
     }
     scripts
-}
-
-impl Step {
-    fn of(session: usize, text: &str) -> Step {
-        let repeated = text.strip_prefix('x').and_then(|text| text.split_once(' '));
-        let repeated = repeated.and_then(|(times, sql)| Some((times.parse().ok()?, sql)));
-        let (times, sql) = repeated.unwrap_or((1, text));
-        Step { session, times, sql: sql.to_owned(), anomalous: Vec::new() }
-    }
 }
 
 #[cfg(test)]

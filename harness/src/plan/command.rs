@@ -3,7 +3,7 @@
 use super::{External, Limits, Plan, SubjectKind, defaults};
 use crate::plan::duration;
 use crate::plan::nemesis;
-use crate::plan::remote::{Description, Remote};
+use crate::plan::remote::Description;
 use quorate_targets::registry;
 use quorate_targets::sim::Conditions;
 use quorate_workloads::finale::RECOVERY;
@@ -29,7 +29,13 @@ impl Plan {
         }
         let Plan { nodes, concurrency, rate, time_limit, nemesis_min, .. } = *self;
         if let Some(remote) = external.and_then(|it| it.remote.as_ref()) {
-            remote.add_flags(&mut flag);
+            if let Some(services) = remote.site.services() {
+                flag("--nodes", services.join(","));
+            }
+            match &remote.description {
+                Description::Like(target) => flag("--like", target.clone()),
+                Description::Client(client) => flag("--client", client.clone()),
+            }
         } else if nodes != info.map_or(0, |info| info.nodes) {
             flag("--nodes", nodes.to_string());
         }
@@ -78,19 +84,6 @@ impl Plan {
 fn file_sets(external: Option<&External>, key: &str) -> bool {
     let mut lines = external.iter().flat_map(|it| it.file.lines());
     lines.any(|line| line.split('=').next().map(str::trim) == Some(key))
-}
-
-impl Remote {
-    /// Passes the flags that describe this cluster to `flag`.
-    fn add_flags(&self, mut flag: impl FnMut(&str, String)) {
-        if let Some(services) = self.site.services() {
-            flag("--nodes", services.join(","));
-        }
-        match &self.description {
-            Description::Like(target) => flag("--like", target.clone()),
-            Description::Client(client) => flag("--client", client.clone()),
-        }
-    }
 }
 
 /// Returns the command line that applies a subcommand to a run folder or a plan file.

@@ -9,7 +9,6 @@ use super::parts::Hues;
 use super::{Sources, text};
 use crate::plan::nemesis::windows::{self, FaultEvent, Window};
 use maud::{Html, html};
-use quorate_checkers::history::EventView;
 use quorate_targets::clock_fault::ClockFault;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -197,10 +196,11 @@ fn pieces(sources: &Sources<'_>, end: u64) -> Vec<Piece> {
             FaultEvent::Other => false,
         };
         let nodes = event.value().as_list().unwrap_or_default().iter().map(text::plain);
+        let announced = begun.and_then(|event| event.value().get("clock").map(Json::from));
         if ends {
             let ended = nodes.filter_map(|node| open.remove(&node));
             done.extend(ended.map(|piece| Piece { end: time, ..piece }));
-        } else if let Some(fault) = begun.and_then(fault_of) {
+        } else if let Some(Ok(fault)) = announced.map(serde_json::from_value::<ClockFault>) {
             for node in nodes {
                 let before = open.remove(&node).map(|piece| Piece { end: time, ..piece });
                 let offset = before.as_ref().map_or(0, |piece| piece.at(time));
@@ -213,11 +213,6 @@ fn pieces(sources: &Sources<'_>, end: u64) -> Vec<Piece> {
     done.extend(open.into_values());
     done.sort_by(|a, b| (a.begin, &a.node).cmp(&(b.begin, &b.node)));
     done
-}
-
-/// Returns the announced clock fault, if the event announces one.
-fn fault_of(event: EventView<'_>) -> Option<ClockFault> {
-    serde_json::from_value(Json::from(event.value().get("clock")?)).ok()
 }
 
 /// Applies a fault to a clock. The offset that has accumulated so far remains.

@@ -35,7 +35,7 @@ pub fn of_history(
     if is_transactional(history) {
         let graph = dependencies(history, keys).map_err(usage_error_from)?;
         let anomaly = verdict.anomalies.first().map_or("", |it| it.kind.as_str());
-        transactions(&mut out, history, &graph, anomaly, red);
+        out += &transactions(history, &graph, anomaly, red);
     } else {
         let partition = history.by_key();
         for (number, group) in partition.groups().enumerate() {
@@ -47,7 +47,7 @@ pub fn of_history(
                 let title = quoted(&[format!("key {key}")]);
                 let _ = writeln!(out, "  subgraph cluster_{number} {{\n  label={title};");
             }
-            register(&mut out, history, &precedence, number, red);
+            out += &register(history, &precedence, number, red);
             if group.key.is_some() {
                 out.push_str("  }\n");
             }
@@ -57,15 +57,9 @@ pub fn of_history(
     Ok(out)
 }
 
-/// Adds the transactions that depend on each other. Process order and real-time order are drawn
+/// Draws the transactions that depend on each other. Process order and real-time order are drawn
 /// only if a cycle needs them, such as that of the reported `anomaly`.
-fn transactions(
-    out: &mut String,
-    history: &History,
-    graph: &Graph<Dependency>,
-    anomaly: &str,
-    red: &str,
-) {
+fn transactions(history: &History, graph: &Graph<Dependency>, anomaly: &str, red: &str) -> String {
     // A cycle of dependencies alone is the strongest evidence. If there is none, edges of process
     // order are added, or else those of real time. A graph has a cycle if it has fewer strongly
     // connected components than nodes.
@@ -81,6 +75,7 @@ fn transactions(
     let needed = orders.into_iter().find(|order| anomaly.ends_with(order.name()));
     let orders = std::iter::once(needed).chain(orders.map(Some));
     let cyclic = orders.map(by).find(|(_, found)| found.count < graph.nodes());
+    let mut out = String::new();
     let mut drawn = vec![false; graph.nodes()];
     for (from, arc) in &edges {
         let to = arc.target();
@@ -105,20 +100,16 @@ fn transactions(
         }));
         let _ = writeln!(out, "  t{} [label={}];", op.position, quoted(&lines));
     }
+    out
 }
 
 fn is_order(why: DependencyKind) -> bool {
     matches!(why, DependencyKind::Process | DependencyKind::Realtime)
 }
 
-/// Adds the graph of one key: a node for each value with its write and its reads.
-fn register(
-    out: &mut String,
-    history: &History,
-    precedence: &Precedence,
-    number: usize,
-    red: &str,
-) {
+/// Draws the graph of one key: a node for each value with its write and its reads.
+fn register(history: &History, precedence: &Precedence, number: usize, red: &str) -> String {
+    let mut out = String::new();
     let early = match precedence.order() {
         Err(NoOrder::Early { write, .. }) => Some(write),
         _ => None,
@@ -156,6 +147,7 @@ fn register(
             out.push_str(";\n");
         }
     }
+    out
 }
 
 fn describe(op: &OpView<'_>) -> String {

@@ -1,9 +1,13 @@
 //! Draws random operations for the clients of a shop.
 
+use super::{CANCEL, CUSTOMERS, ITEMS, ORDERS_PER_CUSTOMER, ORDERS_PER_ITEM, PLACE, READ};
 use crate::generator::Invocation;
+use crate::options::{OptionError, Options};
+use crate::workload::Constructed;
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
 use quorate_targets::saga::{self, ledger::NOWHERE};
+use quorate_targets::seed::Seed;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::VecDeque;
@@ -22,17 +26,9 @@ pub(super) enum ServiceChoice {
     Accounts,
 }
 
-/// The relative frequencies of operations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Weights {
-    pub(super) place: u32,
-    pub(super) cancel: u32,
-    pub(super) read: u32,
-}
-
 /// The names in use. Each is replaced after `most` orders.
 #[derive(Clone, Debug)]
-pub(super) struct Names {
+struct Names {
     prefix: char,
     most: u64,
     /// The highest number of a name.
@@ -44,7 +40,8 @@ pub(super) struct Names {
 /// Draws operations without end.
 #[derive(Clone, Debug)]
 pub(super) struct Shop {
-    weights: Weights,
+    /// The relative frequencies of `place`, `cancel` and reads.
+    weights: [u32; 3],
     rng: ChaCha8Rng,
     customers: Names,
     items: Names,
@@ -53,12 +50,25 @@ pub(super) struct Shop {
     nodes: Vec<NodeId>,
 }
 
-impl Names {
-    pub(super) fn new(prefix: char, at_once: u64, most: u64) -> Names {
-        let current = (1..=at_once).map(|number| (number, 0)).collect();
-        Names { prefix, most, made: at_once, current }
+/// Creates the workload.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    let weights = [options.weight(&PLACE)?, options.weight(&CANCEL)?, options.weight(&READ)?];
+    if weights[0] == 0 {
+        let nothing = "the weight `place` is 0: there would be no orders to read or cancel";
+        return Err(OptionError(nothing.into()));
     }
+    let names = |prefix, at_once, orders| -> Result<Names, OptionError> {
+        let made = options.number(at_once, 1, 10_000)?;
+        let current = (1..=made).map(|number| (number, 0)).collect();
+        Ok(Names { prefix, most: options.number(orders, 1, u64::MAX)?, made, current })
+    };
+    let customers = names('c', &CUSTOMERS, &ORDERS_PER_CUSTOMER)?;
+    let items = names('i', &ITEMS, &ORDERS_PER_ITEM)?;
+    let (rng, recent, nodes) = (seed.stream("main"), VecDeque::new(), nodes.to_vec());
+    Ok(Box::new(Shop { weights, rng, customers, items, orders: 0, recent, nodes }))
+}
 
+impl Names {
     /// Returns a random name, and counts this many orders for it.
     fn draw(&mut self, rng: &mut ChaCha8Rng, orders: u64) -> String {
         let place = rng.random_range(0..self.current.len());
@@ -73,17 +83,6 @@ impl Names {
 }
 
 impl Shop {
-    pub(super) fn new(
-        weights: Weights,
-        customers: Names,
-        items: Names,
-        rng: ChaCha8Rng,
-        nodes: &[NodeId],
-    ) -> Shop {
-        let nodes = nodes.to_vec();
-        Shop { weights, rng, customers, items, orders: 0, recent: VecDeque::new(), nodes }
-    }
-
     /// Returns the node of a service, or n1 if the cluster is too small to have it.
     pub(super) fn node_of(&self, service: &str) -> NodeId {
         let node = match service {
@@ -98,11 +97,11 @@ impl Shop {
 
     /// Returns the next operation for these services; by default for any.
     pub(super) fn draw(&mut self, service: Option<ServiceChoice>) -> Invocation {
-        let Weights { place, cancel, read } = self.weights;
+        let [place, cancel, read] = self.weights;
         // Half of the reads are of accounts.
         let of_orders = 2 * (place + cancel) + read;
         let service = service.filter(|service| *service != ServiceChoice::Accounts || read > 0);
-        match service.unwrap_or_else(|| self.any_service(of_orders + read)) {
+        match service.unwrap_or_else(|| self.any_service(of_orders, read)) {
             ServiceChoice::Accounts => self.account(),
             ServiceChoice::Orders(service) => {
                 let drawn = self.rng.random_range(0..of_orders);
@@ -111,8 +110,8 @@ impl Shop {
         }
     }
 
-    fn any_service(&mut self, all: u32) -> ServiceChoice {
-        if self.rng.random_range(0..all) < self.weights.read {
+    fn any_service(&mut self, of_orders: u32, of_accounts: u32) -> ServiceChoice {
+        if self.rng.random_range(0..of_orders + of_accounts) < of_accounts {
             ServiceChoice::Accounts
         } else {
             ServiceChoice::Orders(if self.rng.random_ratio(1, 2) { "orders" } else { "replica" })
@@ -130,7 +129,7 @@ impl Shop {
 
     /// Returns an operation on an order, for one of the two nodes that may lead.
     fn of_orders(&mut self, service: &str, drawn: u32) -> Invocation {
-        let Weights { place, cancel, .. } = self.weights;
+        let [place, cancel, _] = self.weights;
         let node = self.node_of(service);
         if drawn < 2 * place || self.recent.is_empty() {
             return self.place().at(node);

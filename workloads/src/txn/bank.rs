@@ -69,15 +69,6 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
 }
 
 impl Bank {
-    fn opening(&self) -> Invocation {
-        let fields = [
-            ("total", Value::Int(self.total)),
-            ("accounts", Value::Int(self.accounts)),
-            ("negative", Value::Bool(self.negative)),
-        ];
-        Invocation::new("open").value(Value::object(fields))
-    }
-
     /// Returns the steps of the transaction for an operation. `Init` writes a key unless it exists,
     /// and `Take` subtracts, but aborts the transaction if the result would be negative.
     fn ops(&self, invocation: &Invocation) -> Vec<MicroOp> {
@@ -132,8 +123,13 @@ impl Workload for Bank {
         });
         let reads = from_fn(|_, _| Some(Invocation::new("read")));
         let main = Mix([reads.boxed(), transfers.boxed()], self.seed.stream("mix"));
+        let fields = [
+            ("total", Value::Int(self.total)),
+            ("accounts", Value::Int(self.accounts)),
+            ("negative", Value::Bool(self.negative)),
+        ];
         // The load begins when an attempt to open the accounts has succeeded.
-        opening(self.opening(), OPENING_EVERY, main).boxed()
+        opening(Invocation::new("open").value(Value::object(fields)), OPENING_EVERY, main).boxed()
     }
 
     /// A transfer that comes before the accounts are open must abort for lack of money.

@@ -26,11 +26,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Splits tuples into key and value, if there are any. `has_gaps` is whether lines without indices
 /// are missing.
 pub(super) fn split(drafts: &mut [Draft], has_gaps: bool, notes: &mut Notes) {
-    let is_mark = |(name, _): &(Name, Value)| name.as_str() == TUPLES;
-    let marked = drafts.first_mut().and_then(|draft| {
-        let at = draft.extra.iter().position(is_mark)?;
-        Some(draft.extra.remove(at).1)
-    });
+    let is_mark = |(name, _): &mut (Name, Value)| name.as_str() == TUPLES;
+    let marked = drafts.first_mut().and_then(|it| Some(it.extra.extract_if(.., is_mark).next()?.1));
     if marked == Some(Value::Bool(false)) || !detected(drafts, has_gaps) || names_holders(drafts) {
         return;
     }

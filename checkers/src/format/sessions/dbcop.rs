@@ -28,7 +28,13 @@ pub(in crate::format) fn read(input: impl Read) -> ParseResult<ParsedHistory> {
     for session in 0..length(&mut bytes, "sessions")? {
         for _ in 0..length(&mut bytes, "transactions")? {
             for _ in 0..length(&mut bytes, "events")? {
-                failed += u64::from(!event(&mut bytes, &mut recording)?);
+                let write = flag(&mut bytes, "write")?;
+                let (key, value) = (number(&mut bytes, "key")?, number(&mut bytes, "value")?);
+                if flag(&mut bytes, "ok")? {
+                    recording.op(write, key.into(), Some(value.into()));
+                } else {
+                    failed += 1;
+                }
             }
             let committed = flag(&mut bytes, "committed")?;
             recording.end(session, if committed { EventType::Ok } else { EventType::Fail });
@@ -41,18 +47,6 @@ pub(in crate::format) fn read(input: impl Read) -> ParseResult<ParsedHistory> {
         recording.notes.push(format!("omitted unsuccessful reads and writes: {failed}"));
     }
     recording.finish().map_err(|error| (bytes.at, ReadErrorKind::History(error)))
-}
-
-/// Reads one event and returns whether it succeeded.
-fn event(bytes: &mut Bytes<impl Read>, recording: &mut Recording) -> ParseResult<bool> {
-    let write = flag(bytes, "write")?;
-    let key = number(bytes, "key")?;
-    let value = number(bytes, "value")?;
-    let ok = flag(bytes, "ok")?;
-    if ok {
-        recording.op(write, key.into(), Some(value.into()));
-    }
-    Ok(ok)
 }
 
 fn number(bytes: &mut Bytes<impl Read>, what: &'static str) -> ParseResult<u64> {

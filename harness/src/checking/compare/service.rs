@@ -17,6 +17,7 @@
 
 use crate::checking::run::SUCCESSES_MIN;
 use crate::checking::share::{Share, began_in, certain_faults, faults_end, is_answered, ms, share};
+use crate::plan::nemesis::windows::Window;
 use crate::run::FinishedRun;
 use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, History, OpView};
@@ -119,7 +120,7 @@ impl Service {
         let partitions: Vec<_> =
             windows.iter().filter(|it| it.kind == "partition").cloned().collect();
         let ops = || history.ops().filter(|op| op.invoke.time().0 < end);
-        let worst_node = worst_node(ops(), |op| began_in(&partitions, op));
+        let worst_node = worst_node(ops(), &partitions);
         let answers = answers(history);
         let pause = pause(&answers);
         // A client that repeats the operations of another target is idle during its outages.
@@ -127,21 +128,19 @@ impl Service {
             let mut open = ops().filter(|op| op.complete.is_none_or(|it| ms(it.time().0) > begin));
             open.any(|op| ms(op.invoke.time().0 + pause) < end)
         };
-        let outages = windows
-            .iter()
-            .map(|window| Outage {
+        let outage = |window: &Window| {
+            let mut windows_ms = windows_without_answers(&answers, window.begin, window.end, pause);
+            windows_ms.retain(has_request);
+            Outage {
                 fault: window.kind.clone(),
                 on: window.label.clone(),
                 begin_ms: ms(window.begin),
                 end_ms: ms(window.end),
                 during: share(ops().filter(|op| began_in(std::slice::from_ref(window), op))),
-                windows_ms: Vec::from_iter(
-                    windows_without_answers(&answers, window.begin, window.end, pause)
-                        .into_iter()
-                        .filter(has_request),
-                ),
-            })
-            .collect();
+                windows_ms,
+            }
+        };
+        let outages = windows.iter().map(outage).collect();
         let warning = match (run.verdict.valid, ops().filter(is_answered).count()) {
             (Valid::Unknown, _) => run.verdict.why.as_deref().map(crate::text::visible),
             (Valid::True, ..SUCCESSES_MIN) => Some(FEW_ANSWERS.to_owned()),
@@ -220,15 +219,12 @@ fn pacelc_letters(worst: f64, consistent: Valid, fault_free: Valid) -> String {
 
 /// Returns the lowest rate of answers of any node during partitions, relative to its rate
 /// otherwise.
-fn worst_node<'a>(
-    ops: impl Iterator<Item = OpView<'a>>,
-    is_partitioned: impl Fn(&OpView<'a>) -> bool,
-) -> Option<f64> {
+fn worst_node<'a>(ops: impl Iterator<Item = OpView<'a>>, partitions: &[Window]) -> Option<f64> {
     let mut nodes: BTreeMap<&str, [(usize, usize); 2]> = BTreeMap::new();
     for op in ops {
         let Some(node) = op.invoke.node() else { continue };
         let (requested, answered) =
-            &mut nodes.entry(node).or_default()[usize::from(is_partitioned(&op))];
+            &mut nodes.entry(node).or_default()[usize::from(began_in(partitions, &op))];
         *requested += 1;
         *answered += usize::from(is_answered(&op));
     }

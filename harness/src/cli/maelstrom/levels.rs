@@ -143,18 +143,15 @@ impl Goal {
         if matches!(self, Goal::Messages(_)) { "too-many-messages" } else { "too-slow" }
     }
 
-    fn measured(&self, verdict: &Verdict) -> Option<f64> {
-        verdict.figures().find_map(|figures| match self {
-            Goal::Messages(_) => figures.availability.as_ref()?.messages.map(|(_, each)| each),
-            Goal::Median(_) => figures.spread?.p50,
-            Goal::Longest(_) => figures.spread?.max,
-        })
-    }
-
     /// Returns why the goal was missed, if it was.
     fn missed(&self, verdict: &Verdict) -> Option<String> {
         let (what, most, unit) = self.of();
-        match self.measured(verdict) {
+        let measured = verdict.figures().find_map(|figures| match self {
+            Goal::Messages(_) => figures.availability.as_ref()?.messages.map(|(_, each)| each),
+            Goal::Median(_) => figures.spread?.p50,
+            Goal::Longest(_) => figures.spread?.max,
+        });
+        match measured {
             Some(measured) if measured < most => None,
             Some(measured) => {
                 Some(format!("{what}: {measured:.1}{unit}, must be below {most}{unit}"))

@@ -185,9 +185,7 @@ impl RunKeys {
     }
 
     fn restore_key(&self, key: &mut String) {
-        if let Some(name) = key.strip_prefix(&self.prefix) {
-            *key = name.to_owned();
-        }
+        *key = key.trim_prefix(self.prefix()).to_owned();
     }
 }
 

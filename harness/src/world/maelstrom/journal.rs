@@ -30,9 +30,7 @@ impl Journal {
             self.clients += 1;
             return number;
         }
-        if self.messages.len() >= MESSAGES_MAX {
-            self.messages.pop_front();
-        }
+        self.messages.retain_back(MESSAGES_MAX - 1);
         self.messages.push_back(Message {
             number,
             from: envelope.from.to_string(),

@@ -89,9 +89,7 @@ impl Traffic {
         if self.limit == 0 {
             return;
         }
-        if state.messages.len() >= self.limit {
-            state.messages.pop_front();
-        }
+        state.messages.retain_back(self.limit - 1);
         let body = frame.get(4..).unwrap_or_default();
         let head = body[..body.len().min(HEAD_MAX)].into();
         state.messages.push_back(Message { time, from, to, fate, kept, head });

@@ -48,9 +48,7 @@ impl Connection {
         let (mut stdin, stdout) =
             process.stdin.take().zip(process.stdout.take()).context("pipe")?;
         let mut lines = BufReader::new(stdout).lines();
-        let Ok(Some(facts)) =
-            timeout(START_MAX, greet(&mut stdin, &mut lines)).await.unwrap_or(Ok(None))
-        else {
+        let Ok(Ok(Some(facts))) = timeout(START_MAX, greet(&mut stdin, &mut lines)).await else {
             drop(stdin);
             // Its last words may still be on their way.
             let _ = timeout(HEARTBEAT, process.wait()).await;

@@ -57,17 +57,13 @@ impl Image {
         run(Command::new("mount").args(["-o", "loop,noatime", &image]).arg(&self.folder))
     }
 
-    fn unmount(&self) -> Result<()> {
-        super::once_released(|| run(Command::new("umount").arg(&self.folder)))
-    }
-
     pub(super) fn sync(&self) -> io::Result<()> {
         Ok(nix::unistd::syncfs(&File::open(&self.folder)?)?)
     }
 
     pub(super) fn lose_unsynced(&self) -> Result<()> {
         shut_down(&File::open(&self.folder)?).context("the file system cannot be shut down")?;
-        self.unmount()?;
+        super::once_released(|| run(Command::new("umount").arg(&self.folder)))?;
         self.mount()
     }
 }

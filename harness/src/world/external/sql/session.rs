@@ -43,15 +43,6 @@ impl Sql {
     fn all(&self) -> Vec<String> {
         (0..self.tables).map(|number| format!("{}{number}", self.table)).collect()
     }
-
-    fn columns(&self, dialect: &Dialect) -> String {
-        let Dialect { serial, key, value, .. } = dialect;
-        if self.index {
-            format!("id {serial} PRIMARY KEY, k {key} NOT NULL UNIQUE, v {value}")
-        } else {
-            format!("k {key} PRIMARY KEY, v {value}")
-        }
-    }
 }
 
 /// A connection whose transactions have the isolation level of the run.
@@ -71,7 +62,12 @@ impl Open {
         // them: unique violation, duplicate table, read-only transaction, serialization failure.
         const ALREADY: [&str; 4] = ["23505", "42P07", "25006", "40001"];
         let (connection, dialect) = super::connect(url).await?;
-        let (columns, level) = (sql.columns(dialect), sql.level.words());
+        let Dialect { serial, key, value, .. } = dialect;
+        let columns = if sql.index {
+            format!("id {serial} PRIMARY KEY, k {key} NOT NULL UNIQUE, v {value}")
+        } else {
+            format!("k {key} PRIMARY KEY, v {value}")
+        };
         let mut open = Open { connection, dialect, sql, busy: false };
         open.connection.run(dialect.start).await?;
         for table in if may_write { open.sql.all() } else { Vec::new() } {
@@ -86,7 +82,7 @@ impl Open {
                 }
             }
         }
-        open.connection.run(&format!("{} {level}", dialect.level)).await?;
+        open.connection.run(&format!("{} {}", dialect.level, open.sql.level.words())).await?;
         Ok(open)
     }
 
