@@ -67,8 +67,11 @@ pub fn misnamed_field(history: &History) -> Option<String> {
     // A field that also occurs beside values, such as a host or a latency, is none itself.
     let beside: LazyCell<BTreeSet<_>, _> =
         LazyCell::new(|| history.ops().filter(has_value).flat_map(fields).collect());
-    // The holder of a lock may write without a value.
-    let names = Some(history.names()).filter(|it| !it.contains("acquire") && !history.is_run())?;
+    let mut names = Some(history.names()).filter(|_| !history.is_run())?;
+    // The holder of a lock may write without a value, if nobody reads one.
+    if names.contains("acquire") && !history.ops().any(|op| op.verb() == "read" && has_value(&op)) {
+        names.remove("write");
+    }
     let needs_value = ADDS.into_iter().chain(ASKS).chain(WITH_VALUES.split(' '));
     needs_value.filter(|f| names.contains(f)).find_map(|f| {
         let own = || history.ops().filter(|op| op.f().as_str() == f);

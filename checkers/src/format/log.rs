@@ -291,7 +291,7 @@ fn log_line(out: &mut String, history: &History, event: EventView<'_>) -> std::f
                     write_value(out, error)?;
                 }
                 // Without an error, the reader would interpret these two cases differently.
-                None if cas_failed || event.value().as_str() == Some(TIMED_OUT) => {
+                None if cas_failed || may_time_out && event.value().as_str() == Some(TIMED_OUT) => {
                     out.push_str("\tnil");
                 }
                 None => {}

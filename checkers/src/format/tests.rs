@@ -214,9 +214,11 @@ fn torn_tail_of_json_lines_is_omitted_on_request() {
 }
 
 #[test]
-fn a_successful_read_may_return_the_value_timed_out() {
+fn timed_out_may_be_an_ordinary_value() {
     let history = load("0 :invoke :read nil\n0 :ok :read \"timed-out\"", Format::JepsenLog).history;
     assert_eq!(history.op(0).output(), Some(&"timed-out".into()));
+    let history = load("0 :invoke :write \"timed-out\"", Format::JepsenLog).history;
+    assert!(written(&history, Format::JepsenLog).ends_with("\"timed-out\"\n"));
 }
 
 #[test]

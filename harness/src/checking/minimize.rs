@@ -175,7 +175,7 @@ fn when_written(part: &History) -> History {
 fn is_beyond_doubt(part: History, whole: Whole<'_>) -> bool {
     if whole.request.starts_empty {
         return true;
-    } else if misnamed_field(&part).is_some() {
+    } else if misnamed_field(&part).is_some() && misnamed_field(whole.history).is_none() {
         return false;
     }
     let (_, smaller) = check_part(part, whole);

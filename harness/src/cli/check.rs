@@ -15,6 +15,7 @@ use crate::text;
 use crate::{errln, outln};
 use anyhow::{Result, ensure};
 use clap::FromArgMatches;
+use quorate_checkers::ambiguity::misnamed_field;
 use quorate_checkers::checker::{self, Claims};
 use quorate_checkers::format;
 use quorate_checkers::history::History;
@@ -350,6 +351,11 @@ fn write_minimal(
     super::convert::write_as(path, &small, format::Format::Jsonl)?;
     let (kept, all) = (small.events().len(), loaded.history.events().len());
     let mut how = format!("{}{options}", if options.is_empty() { "" } else { " with " });
+    if loaded.unclear(true).is_none()
+        && let Some(why) = misnamed_field(&small)
+    {
+        how = format!("{how}, but its check will be \"unknown\". {why}");
+    }
     // Some claims of a plan, such as a share of answers, have no option.
     let needs_plan = move || check_with(&options, small) != Some(Valid::False);
     if loaded.plan.is_some() && deadline.run(needs_plan) == Some(true) {

@@ -96,7 +96,10 @@ impl Walker<'_> {
             state = before;
         }
         let steps = steps.into_iter().rev().filter(|(_, why)| *why != DependencyKind::Link);
-        let (txns, whys): (Vec<_>, Vec<_>) = steps.unzip();
+        let mut steps: Vec<_> = steps.collect();
+        // The order of a client is transitive, and it may have run thousands in between.
+        steps.dedup_by(|next, step| [step.1, next.1] == [DependencyKind::Process; 2]);
+        let (txns, whys): (Vec<_>, Vec<_>) = steps.into_iter().unzip();
         let (txns, whys) = if self.rules.adjacent { (txns, whys) } else { simple(txns, whys)? };
         Some(Cycle { kind: classify(std::slice::from_ref(&whys)), txns, dependencies: whys })
     }
