@@ -325,7 +325,7 @@ fn check_order(history: &History) -> Result<(), &'static str> {
 /// Fails if the meaning of a history depends on its times or extra fields.
 fn check_kv(history: &History) -> Result<(), &'static str> {
     check_order(history)?;
-    if history.is_excerpt() {
+    if history.is_excerpt() || history.ops().any(|op| op.lacks_invocation()) {
         Err("the history is an excerpt, but the lines would look complete")
     } else if !history.initial().is_null() && history.initial().as_str() != Some("") {
         Err("the format has no initial value")

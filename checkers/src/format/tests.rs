@@ -279,7 +279,9 @@ fn unrepresentable_events_are_errors() {
     assert_eq!(written(&history, Format::KvLog), kv);
     let unordered = load(&kv.replace('}', " :real-time false}"), Format::KvLog).history;
     write(Vec::new(), Format::KvLog, &unordered).unwrap_err();
-    for field in [":arbitrary-ties true", ":original-time 5", ":index 7", ":initial 5"] {
+    for field in
+        [":synthetic true", ":arbitrary-ties true", ":original-time 5", ":index 7", ":initial 5"]
+    {
         let marked = load(&kv.replacen('}', &format!(" {field}}}"), 1), Format::KvLog).history;
         write(Vec::new(), Format::KvLog, &marked).unwrap_err();
     }

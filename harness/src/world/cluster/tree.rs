@@ -18,6 +18,8 @@ pub(crate) fn signal(root: Pid, signal: Signal) -> Result<(), Errno> {
     match signal {
         Signal::SIGSTOP => stop(root).map(drop),
         Signal::SIGKILL => send(&stop(root)?, signal),
+        // Children first, because a shell with job control gives up on a job that is stopped.
+        Signal::SIGCONT => send(&Vec::from_iter(descendants(root).into_iter().rev()), signal),
         _ => send(&descendants(root), signal),
     }
 }
