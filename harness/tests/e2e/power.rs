@@ -120,12 +120,15 @@ fn files_and_folders_work_after_their_removal() {
 fn a_client_with_an_open_file_prevents_a_power_cut() {
     let bench = Bench::new();
     let target = r#"
-        start = 'sleep 1000'
+        start = 'cd {data}; sleep 1000'
         ready = 'true'
-        client = '''exec 3>{data}/f; while read op; do echo '{"type":"ok"}'; done'''"#;
+        client = '''exec 3>{data}/f; while read op; do echo '{"type":"ok","value":null}'; done'''"#;
     std::fs::write(bench.folder.path().join("f.toml"), target).unwrap();
-    let ran = bench.as_ordinary_user(&format!("run f.toml -n 1 {CUTS}"), "666");
-    assert!(ran.stdout.contains("has a file in {data} open"), "{}{}", ran.stdout, ran.stderr);
+    let run = format!("run f.toml -n 1 --workload-opt write=0 --workload-opt cas=0 {CUTS}");
+    let ran = bench.as_ordinary_user(&run, "666");
+    let said = format!("{}{}", ran.stdout, ran.stderr);
+    assert!(said.split_whitespace().collect::<String>().contains("in{data}open"), "{said}");
+    ran.expect(2);
 }
 
 #[test]
