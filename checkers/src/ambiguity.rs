@@ -67,7 +67,7 @@ pub fn misnamed_field(history: &History) -> Option<String> {
     // A field that also occurs beside values, such as a host or a latency, is none itself.
     let beside: LazyCell<BTreeSet<_>, _> =
         LazyCell::new(|| history.ops().filter(has_value).flat_map(fields).collect());
-    let mut names = Some(history.names()).filter(|_| !history.is_run())?;
+    let mut names = (!history.is_run()).then(|| history.names())?;
     // The holder of a lock may write without a value, if nobody reads one.
     if names.contains("acquire") && !history.ops().any(|op| op.verb() == "read" && has_value(&op)) {
         names.remove("write");
