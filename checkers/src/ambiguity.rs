@@ -3,7 +3,7 @@
 use crate::final_phase::{key_text, of_key};
 use crate::findings::missing_argument;
 use crate::history::{
-    ADDS, ASKS, EventType, EventView, History, INHERITED, OpIndex, OpView, TAKES,
+    ADDS, ASKS, EventType, EventView, FROM_START, History, INHERITED, OpIndex, OpView, TAKES,
 };
 use crate::invariants::{encoded_change, feed, is_log, polled_values};
 use crate::transactions::{is_transactional, request};
@@ -24,7 +24,8 @@ const OBJECTS: &str = "Results have Java objects or shortened lists, whose text 
 /// The most separators of a result, from its end, before which an appended text is looked for.
 const ENDS_MAX: usize = 256;
 const SELECTS: [&str; 3] = ["contains", "delete", "remove"];
-/// The names of operations that usually have a value, besides [`ADDS`] and [`ASKS`].
+/// The names of operations that usually have a value, besides [`ADDS`] and [`ASKS`]. These are not
+/// verbs, because `inc` and `delete` need no value, unlike `add` and `write`.
 const WITH_VALUES: &str = "contains deq echo enq get offer put r remove set take w write";
 const BATCHES: &str = "A list may be a batch. Record each item as an operation with an invocation";
 /// The reason for [`History::without_open_clears`].
@@ -53,7 +54,7 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
 
 /// Returns advice if other fields seem to take the place of `value`, or of a missing `key`.
 pub fn misnamed_field(history: &History) -> Option<String> {
-    history.may_have_fields().then_some(())?;
+    (history.may_have_fields() && !history.is_run()).then_some(())?;
     let mut names = history.ops().filter(|op| op.key().is_none()).flat_map(fields);
     if let Some(name) = names.find(|it| matches!(*it, "k" | "K" | "Key" | "KEY")) {
         return Some(format!(
@@ -67,7 +68,7 @@ pub fn misnamed_field(history: &History) -> Option<String> {
     // A field that also occurs beside values, such as a host or a latency, is none itself.
     let beside: LazyCell<BTreeSet<_>, _> =
         LazyCell::new(|| history.ops().filter(has_value).flat_map(fields).collect());
-    let mut names = (!history.is_run()).then(|| history.names())?;
+    let mut names = history.names();
     // The holder of a lock may write without a value, if nobody reads one.
     if names.contains("acquire") && !history.ops().any(|op| op.verb() == "read" && has_value(&op)) {
         names.remove("write");
@@ -78,7 +79,8 @@ pub fn misnamed_field(history: &History) -> Option<String> {
         own().all(|op| !has_value(&op)).then_some(())?;
         let name = own().flat_map(fields).find(|it| !beside.contains(it))?;
         Some(format!(
-            "No `{f}` has a `value`. If its field `{name}` is that, rename it; otherwise remove it"
+            "No `{f}` has a `value`. If it is in `{name}`, rename that field; otherwise remove the \
+             field"
         ))
     })
 }
@@ -89,7 +91,7 @@ fn fields(op: OpView<'_>) -> impl Iterator<Item = &str> {
     let is_own = |name: &str| {
         INHERITED.contains(&name)
             || name.starts_with("original-")
-            || matches!(name, "final?" | "from-start" | "synthetic")
+            || matches!(name, "final?" | FROM_START | "synthetic")
     };
     events.flat_map(EventView::extra).map(|it| it.0.as_str()).filter(move |it| !is_own(it))
 }

@@ -73,11 +73,9 @@ pub fn unfinished(history: &History) -> Option<String> {
 pub(crate) fn excuse(event: EventView<'_>) -> Option<String> {
     let field = |name: &str| event.value().get(name).and_then(Value::as_str);
     let status = field("reason").filter(|_| event.f().as_str() == NODE_DIED)?.lines().next()?;
-    // 137 and 147 are the statuses of a shell whose child was killed or stopped.
+    // 137 is the status of a shell whose child was killed.
     let why = if status.contains("SIGKILL") || status.ends_with("status: 137") {
         "was killed, but not by Quorate; perhaps the system was out of memory"
-    } else if status.ends_with("status: 147") {
-        "ended because its shell noticed a pause; start it without job control (`set -m`)"
     } else {
         let cannot_run = matches!(status, "exit status: 126" | "exit status: 127");
         cannot_run.then_some("could not run a program; perhaps a build has removed it")?

@@ -11,7 +11,6 @@ fn disturbances_are_not_held_against_the_nodes() {
     let killed =
         r#"{"process":"nemesis","type":"info","f":"node-died","value":{"reason":"SIGKILL"}}"#;
     let removed = killed.replace("SIGKILL", "exit status: 127");
-    let paused = killed.replace("SIGKILL", "exit status: 147");
     let interrupted = r#"{"process":"nemesis","type":"info","f":"interrupted"}"#;
     let aborted = r#"{"process":"nemesis","type":"info","f":"interrupted","value":"suspended"}"#;
     for (lines, least, valid) in [
@@ -22,7 +21,6 @@ fn disturbances_are_not_held_against_the_nodes() {
         (&[open, failed, interrupted], 1.0, Valid::False),
         (&[open, failed, aborted], 1.0, Valid::Unknown),
         (&[open, removed.as_str(), failed], 1.0, Valid::Unknown),
-        (&[open, paused.as_str(), failed], 1.0, Valid::Unknown),
     ] {
         let text = lines.join("\n").replace(r#""process""#, r#""time":0,"process""#);
         let history = jsonl::read(text.as_bytes(), "test").unwrap();

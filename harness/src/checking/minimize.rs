@@ -3,8 +3,7 @@
 use super::doubts::{Remaining, UNCAUSED, is_excerpt, reorder};
 use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
-use quorate_checkers::ambiguity::misnamed_field;
-use quorate_checkers::ambiguity::{accesses, change_of_other_keys};
+use quorate_checkers::ambiguity::{accesses, change_of_other_keys, misnamed_field};
 use quorate_checkers::checker::{
     self, BANK, COUNTER, Case, Claims, FEED, LOG, MONOTONIC, ORDERS, TIMESTAMPS, WATCH,
 };

@@ -148,7 +148,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let mut request = request(args, loaded)?;
     if !args.quiet {
         loaded.print_notes();
-        if let Some(source) = &request.source {
+        if let Some(source) = request.source.as_ref().filter(|_| loaded.unclear(true).is_none()) {
             errln!("{source}");
         }
     }

@@ -12,7 +12,6 @@ use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
-use std::time::Duration;
 use tokio::process::{self, ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
@@ -132,15 +131,6 @@ impl Child {
 
     /// Sends a signal to all processes that it reaches; does nothing if it has ended.
     pub(super) async fn signal(&self, signal: Signal) -> Result<(), ClusterError> {
-        // A supervisor that has only just begun has nothing to signal yet.
-        let until = Instant::now() + Duration::from_secs(5);
-        while let Process::Local(pid, SignalScope::Tree) = self.process
-            && !self.has_ended()
-            && Instant::now() < until
-            && tree::descendants(pid).is_empty()
-        {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
         if self.has_ended() {
             return Ok(());
         }
@@ -148,7 +138,9 @@ impl Child {
             |sent: nix::Result<()>| if sent == Err(Errno::ESRCH) { Ok(()) } else { Ok(sent?) };
         let sent = match &self.process {
             Process::Local(pid, SignalScope::Group) => unless_gone(killpg(*pid, signal)),
-            Process::Local(pid, SignalScope::Tree) => unless_gone(tree::signal(*pid, signal)),
+            Process::Local(pid, SignalScope::Tree) => {
+                unless_gone(tree::signal_command(*pid, signal, || !self.has_ended()).await)
+            }
             Process::Remote { send, .. } => send(signal).await,
         };
         Ok(sent.with_context(|| format!("cannot send {signal} to node {}", self.node))?)

@@ -9,32 +9,58 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
-/// Sends a signal to all descendants of `root`, but not to `root` itself. Returns the
-/// first error of a process that is still running.
+/// The longest wait for a supervisor to start its command.
+const START_MAX: Duration = Duration::from_secs(5);
+/// The longest wait for parents to stop, which needs no more than their turn on a CPU.
+const STOP_MAX: Duration = Duration::from_secs(1);
+
+/// Like [`signal`], but if a supervisor has nothing to signal yet, waits while it `is_alive`.
+pub(crate) async fn signal_command(
+    supervisor: Pid,
+    sent: Signal,
+    is_alive: impl Fn() -> bool,
+) -> Result<(), Errno> {
+    let until = Instant::now() + START_MAX;
+    while is_alive() && !signal(supervisor, sent)? && Instant::now() < until {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    Ok(())
+}
+
+/// Sends a signal to all descendants of `root`, but not to `root` itself. Returns whether there
+/// were any, or the first error of a process that is still running.
 ///
 /// Before SIGKILL, all processes are stopped, so that none can start another that would escape.
-pub(crate) fn signal(root: Pid, signal: Signal) -> Result<(), Errno> {
-    match signal {
-        Signal::SIGSTOP => stop(root).map(drop),
-        Signal::SIGKILL => send(&stop(root)?, signal),
-        // Children first, because a shell with job control gives up on a job that is stopped.
-        Signal::SIGCONT => send(&Vec::from_iter(descendants(root).into_iter().rev()), signal),
-        _ => send(&descendants(root), signal),
-    }
+pub(crate) fn signal(root: Pid, signal: Signal) -> Result<bool, Errno> {
+    let pids = match signal {
+        // A shell with job control gives up on a job that it sees stopped. So parents stop before
+        // their children, and continue after them.
+        Signal::SIGSTOP => return Ok(!stop(root, STOP_MAX)?.is_empty()),
+        Signal::SIGCONT => generations(root).into_iter().flatten().rev().collect(),
+        Signal::SIGKILL => stop(root, Duration::ZERO)?,
+        _ => generations(root).concat(),
+    };
+    send(&pids, signal).map(|()| !pids.is_empty())
 }
 
 /// Stops all descendants, and returns them. Repeats until there are no new ones, because processes
-/// may start others until they are stopped.
-fn stop(root: Pid) -> Result<Vec<Pid>, Errno> {
-    let mut stopped = BTreeSet::new();
+/// may start others until they are stopped. Until `patience` ends, children wait for their parents.
+fn stop(root: Pid, patience: Duration) -> Result<Vec<Pid>, Errno> {
+    let (mut stopped, until) = (BTreeSet::<Pid>::new(), Instant::now() + patience);
     loop {
-        let all = descendants(root);
-        let new: Vec<Pid> = all.iter().copied().filter(|pid| stopped.insert(*pid)).collect();
-        if new.is_empty() {
-            return Ok(all);
+        let all = generations(root);
+        if all.iter().flatten().all(|pid| stopped.contains(pid)) {
+            return Ok(all.concat());
         }
-        send(&new, Signal::SIGSTOP)?;
+        for (parents, children) in [&Vec::new()].into_iter().chain(&all).zip(&all) {
+            while Instant::now() < until && parents.iter().any(|pid| is_running(*pid)) {
+                std::thread::sleep(Duration::from_micros(100));
+            }
+            send(children, Signal::SIGSTOP)?;
+            stopped.extend(children);
+        }
     }
 }
 
@@ -42,19 +68,22 @@ fn send(pids: &[Pid], signal: Signal) -> Result<(), Errno> {
     pids.iter().map(|pid| kill(*pid, signal)).filter(|sent| *sent != Err(Errno::ESRCH)).collect()
 }
 
-/// Returns the living descendants of `root`.
-pub(crate) fn descendants(root: Pid) -> Vec<Pid> {
-    let mut children: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
+/// Returns the living children of `root`, then their children, and so on.
+pub(crate) fn generations(root: Pid) -> Vec<Vec<Pid>> {
+    let mut children: BTreeMap<Pid, Vec<Pid>> = BTreeMap::new();
     for (pid, parent) in processes() {
-        children.entry(parent).or_default().push(pid);
+        children.entry(Pid::from_raw(parent)).or_default().push(Pid::from_raw(pid));
     }
-    let mut found = children.remove(&root.as_raw()).unwrap_or_default();
-    let mut next = 0;
-    while let Some(pid) = found.get(next) {
-        found.extend(children.remove(pid).unwrap_or_default());
-        next += 1;
-    }
-    found.into_iter().map(Pid::from_raw).collect()
+    let generations = std::iter::successors(children.remove(&root), |parents| {
+        Some(parents.iter().filter_map(|it| children.remove(it)).flatten().collect())
+    });
+    generations.take_while(|it| !it.is_empty()).collect()
+}
+
+/// Checks whether a process has a CPU or waits for one. It is false on systems without `/proc`.
+fn is_running(pid: Pid) -> bool {
+    let stat = std::fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
+    stat.rsplit(|it| *it == b')').next().is_some_and(|rest| rest.starts_with(b" R"))
 }
 
 /// Returns all living processes, each with its parent.
@@ -101,6 +130,20 @@ fn parent_if_alive(stat: &str) -> Option<i32> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_shell_with_job_control_does_not_notice_pauses() {
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", "bash -c 'set -m; sleep 60 & fg %1' >/dev/null 2>&1; exit $?"]);
+        let mut shell = shell.spawn().unwrap();
+        let root = Pid::from_raw(shell.id().cast_signed());
+        for sent in [Signal::SIGSTOP, Signal::SIGCONT].repeat(300) {
+            std::thread::sleep(Duration::from_millis(1));
+            signal(root, sent).unwrap();
+        }
+        signal(root, Signal::SIGKILL).unwrap();
+        assert_eq!(shell.wait().unwrap().code(), Some(137));
+    }
 
     #[test]
     fn process_names_may_contain_parentheses() {

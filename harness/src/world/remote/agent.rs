@@ -19,7 +19,6 @@ use anyhow::{Context, Result, bail, ensure};
 use clock::MachineClock;
 use futures_util::future::join_all;
 use links::Links;
-use nix::sys::signal::Signal;
 use nix::unistd::{Pid, geteuid};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -188,8 +187,10 @@ impl Agent {
                 return self.run(call, &script, &flags, Shell { unprivileged }).await;
             }
             Request::Signal { call, signal } => {
-                if let Some(supervisor) = self.commands.borrow().get(&call) {
-                    tree::signal(*supervisor, Signal::try_from(signal)?)?;
+                let supervisor = || self.commands.borrow().get(&call).copied();
+                if let Some(pid) = supervisor() {
+                    tree::signal_command(pid, signal.try_into()?, || supervisor().is_some())
+                        .await?;
                 }
             }
             Request::AtExit { script, unprivileged } => {
@@ -264,7 +265,7 @@ impl Agent {
         let _ = self.links.set(&[]).await;
         let _ = self.clock.apply(quorate_targets::clock_fault::ClockFault::Reset);
         let gone = async {
-            while !tree::descendants(Pid::this()).is_empty() {
+            while !tree::generations(Pid::this()).is_empty() {
                 sleep(Duration::from_millis(10)).await;
             }
         };
