@@ -54,7 +54,7 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
 
 /// Returns advice if other fields seem to take the place of `value`, or of a missing `key`.
 pub fn misnamed_field(history: &History) -> Option<String> {
-    (history.may_have_fields() && !history.is_run()).then_some(())?;
+    history.may_have_fields().then_some(())?;
     let mut names = history.ops().filter(|op| op.key().is_none()).flat_map(fields);
     if let Some(name) = names.find(|it| matches!(*it, "k" | "K" | "Key" | "KEY")) {
         return Some(format!(
@@ -68,7 +68,7 @@ pub fn misnamed_field(history: &History) -> Option<String> {
     // A field that also occurs beside values, such as a host or a latency, is none itself.
     let beside: LazyCell<BTreeSet<_>, _> =
         LazyCell::new(|| history.ops().filter(has_value).flat_map(fields).collect());
-    let mut names = history.names();
+    let mut names = (!history.is_run()).then(|| history.names())?;
     // The holder of a lock may write without a value, if nobody reads one.
     if names.contains("acquire") && !history.ops().any(|op| op.verb() == "read" && has_value(&op)) {
         names.remove("write");
@@ -79,8 +79,8 @@ pub fn misnamed_field(history: &History) -> Option<String> {
         own().all(|op| !has_value(&op)).then_some(())?;
         let name = own().flat_map(fields).find(|it| !beside.contains(it))?;
         Some(format!(
-            "No `{f}` has a `value`. If it is in `{name}`, rename that field; otherwise remove the \
-             field"
+            "No `{f}` has a `value`. If its field `{name}` is that, rename it; otherwise remove \
+             the field"
         ))
     })
 }

@@ -35,7 +35,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         args.run.iter().try_for_each(|history| load::protect(history, Path::new(file::REPORT)))?;
         let request =
             Request::choose(&loaded.history, loaded.plan.as_ref(), None, &ModelOptions::default())?;
-        if let Some(source) = &request.source {
+        if let Some(source) = request.source.as_ref().filter(|_| loaded.unclear(true).is_none()) {
             errln!("{source}\nto choose the checks, use `quorate check HISTORY --html FILE`");
         }
         let page = report::of_history(&loaded.history, &loaded.check(&request));

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 /// The longest wait for a supervisor to start its command.
 const START_MAX: Duration = Duration::from_secs(5);
-/// The longest wait for parents to stop, which needs no more than their turn on a CPU.
-const STOP_MAX: Duration = Duration::from_secs(1);
+/// The longest wait for parents to react to a signal, for which they need a turn on a CPU.
+const TURN_MAX: Duration = Duration::from_secs(1);
 
 /// Like [`signal`], but if a supervisor has nothing to signal yet, waits while it `is_alive`.
 pub(crate) async fn signal_command(
@@ -25,6 +25,20 @@ pub(crate) async fn signal_command(
     let until = Instant::now() + START_MAX;
     while is_alive() && !signal(supervisor, sent)? && Instant::now() < until {
         tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    if sent == Signal::SIGCONT { keep_going(supervisor).await } else { Ok(()) }
+}
+
+/// Continues parents until each of them has been seen waiting, because `script`, for example, stops
+/// itself when it learns that its child had been stopped.
+async fn keep_going(root: Pid) -> Result<(), Errno> {
+    let mut parents: Vec<Pid> = generations(root).into_iter().rev().skip(1).flatten().collect();
+    let until = Instant::now() + TURN_MAX;
+    while !parents.is_empty() && Instant::now() < until {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        parents.retain(|pid| is_in(*pid, &['R', 'T']));
+        let stopped = parents.iter().copied().filter(|pid| is_in(*pid, &['T']));
+        send(&Vec::from_iter(stopped), Signal::SIGCONT)?;
     }
     Ok(())
 }
@@ -37,7 +51,7 @@ pub(crate) fn signal(root: Pid, signal: Signal) -> Result<bool, Errno> {
     let pids = match signal {
         // A shell with job control gives up on a job that it sees stopped. So parents stop before
         // their children, and continue after them.
-        Signal::SIGSTOP => return Ok(!stop(root, STOP_MAX)?.is_empty()),
+        Signal::SIGSTOP => return Ok(!stop(root, TURN_MAX)?.is_empty()),
         Signal::SIGCONT => generations(root).into_iter().flatten().rev().collect(),
         Signal::SIGKILL => stop(root, Duration::ZERO)?,
         _ => generations(root).concat(),
@@ -55,7 +69,7 @@ fn stop(root: Pid, patience: Duration) -> Result<Vec<Pid>, Errno> {
             return Ok(all.concat());
         }
         for (parents, children) in [&Vec::new()].into_iter().chain(&all).zip(&all) {
-            while Instant::now() < until && parents.iter().any(|pid| is_running(*pid)) {
+            while Instant::now() < until && parents.iter().any(|pid| is_in(*pid, &['R'])) {
                 std::thread::sleep(Duration::from_micros(100));
             }
             send(children, Signal::SIGSTOP)?;
@@ -80,10 +94,10 @@ pub(crate) fn generations(root: Pid) -> Vec<Vec<Pid>> {
     generations.take_while(|it| !it.is_empty()).collect()
 }
 
-/// Checks whether a process has a CPU or waits for one. It is false on systems without `/proc`.
-fn is_running(pid: Pid) -> bool {
+/// Checks the state of a process, such as `R` (running) or `T` (stopped); false without `/proc`.
+fn is_in(pid: Pid, states: &[char]) -> bool {
     let stat = std::fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit(|it| *it == b')').next().is_some_and(|rest| rest.starts_with(b" R"))
+    String::from_utf8_lossy(&stat).rsplit_once(") ").is_some_and(|it| it.1.starts_with(states))
 }
 
 /// Returns all living processes, each with its parent.
@@ -131,18 +145,30 @@ fn parent_if_alive(stat: &str) -> Option<i32> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_shell_with_job_control_does_not_notice_pauses() {
-        let mut shell = std::process::Command::new("sh");
-        shell.args(["-c", "bash -c 'set -m; sleep 60 & fg %1' >/dev/null 2>&1; exit $?"]);
-        let mut shell = shell.spawn().unwrap();
-        let root = Pid::from_raw(shell.id().cast_signed());
-        for sent in [Signal::SIGSTOP, Signal::SIGCONT].repeat(300) {
-            std::thread::sleep(Duration::from_millis(1));
-            signal(root, sent).unwrap();
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn wrappers_do_not_notice_pauses() {
+        use std::io::Read;
+        use std::process::{Command, Stdio};
+        // Both print a line when they have begun.
+        let script = "script -qec 'cat; echo; exec sleep 600' /dev/null";
+        for wrapper in ["bash -c 'set -m; sleep 600 & fg %1'", script] {
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &format!("{wrapper} </dev/null 2>/dev/null; exit")]);
+            let mut shell = shell.stdout(Stdio::piped()).spawn().unwrap();
+            shell.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+            let root = Pid::from_raw(shell.id().cast_signed());
+            let _ends =
+                scopeguard::guard((), |()| _ = (signal(root, Signal::SIGKILL), shell.wait()));
+            for _ in 0..100 {
+                for sent in [Signal::SIGSTOP, Signal::SIGCONT] {
+                    signal_command(root, sent, || true).await.unwrap();
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                }
+                let all = generations(root).concat();
+                assert!(!all.is_empty() && !all.iter().any(|it| is_in(*it, &['T'])), "{wrapper}");
+            }
         }
-        signal(root, Signal::SIGKILL).unwrap();
-        assert_eq!(shell.wait().unwrap().code(), Some(137));
     }
 
     #[test]
