@@ -208,6 +208,13 @@ fn jepsen_history(folder: &Path) -> Option<PathBuf> {
 /// Reads a folder with the session logs `T<n>.log` of Cobra, or with the folders `client-<n>` of
 /// etcd's robustness tests. Returns `None` if it has neither.
 fn read_folder(folder: &Path) -> Result<Option<ParsedHistory>> {
+    // Without one of the files, the others would show anomalies, or hide them.
+    let packed = etcd_files::<u64>(folder)?.into_iter().map(|it| it.1.with_added_extension("gz"));
+    let mut packed =
+        packed.chain(numbered::<u64>(folder, "T", ".log.gz")?.into_iter().map(|it| it.1));
+    if let Some(file) = packed.find(|it| it.exists() && !it.with_extension("").exists()) {
+        return Err(usage_error(format!("{}: unpack it first with gunzip", file.display())));
+    }
     let logs = numbered(folder, "T", ".log")?;
     if !logs.is_empty() {
         let logs = logs.into_iter().map(open_numbered).collect::<Result<Vec<_>>>()?;

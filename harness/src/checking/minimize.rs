@@ -5,7 +5,7 @@ use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
 use quorate_checkers::ambiguity::{accesses, change_of_other_keys, misnamed_field};
 use quorate_checkers::checker::{
-    self, BANK, COUNTER, Case, Claims, FEED, LOG, MONOTONIC, ORDERS, TIMESTAMPS, WATCH,
+    self, BANK, COUNTER, Case, Claims, FEED, LOG, MONOTONIC, ORDERS, STATS, TIMESTAMPS, WATCH,
 };
 use quorate_checkers::history::{ASKS, EventType, EventView, History, OpIndex, OpView};
 use quorate_checkers::linearizable::{self, ModelKind};
@@ -56,7 +56,7 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     // Reads of initial items alone show no violation, although they stay in a part that does.
     let is_initial = |it: &&Anomaly| it.evidence.doubted && UNCAUSED.contains(&it.kind.as_str());
     let initial = verdict.anomalies.iter().filter(is_initial).map(|it| identity(history, it));
-    let initial: Vec<_> = initial.filter(|_| !claims.guarantees.is_empty()).collect();
+    let initial: Vec<_> = initial.filter(|_| !has_only_models(claims)).collect();
     let declares = !has_older_items && declares_initial(whole, &initial);
     let mut smallest = linearizable.unwrap_or_else(|| by_checks(whole, &initial, declares));
     if declares {
@@ -64,6 +64,11 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     }
     smallest.set_from_start();
     Some(smallest)
+}
+
+/// Checks whether a workload claims no guarantee of its own. All claim that operations succeed.
+fn has_only_models(claims: &Claims) -> bool {
+    claims.guarantees.iter().all(|it| *it == &STATS)
 }
 
 /// Checks whether the smallest part says what the database held at first. In a part, any read can
@@ -82,7 +87,7 @@ fn declares_initial(whole: Whole<'_>, initial: &[Identity]) -> bool {
 fn shows_no_more(part: &History, Whole { request, verdict, stop, .. }: Whole<'_>) -> bool {
     let kinds = || run_checkers(&when_written(part), request, stop).anomaly_types;
     request.starts_empty
-        || request.claims.guarantees.is_empty()
+        || has_only_models(&request.claims)
         || kinds().iter().all(|kind| verdict.anomaly_types.contains(kind))
 }
 
@@ -277,7 +282,7 @@ fn totals(verdict: &Verdict) -> impl Iterator<Item = (&String, &Json)> {
 /// excerpt, any read may have found an earlier value.
 fn despite_first_reads(whole: Whole<'_>) -> Option<History> {
     let Whole { history, request, verdict, stop } = whole;
-    let applies = !request.starts_empty && request.claims.guarantees.is_empty();
+    let applies = !request.starts_empty && has_only_models(&request.claims);
     let marked = applies.then(|| linearizable::original(history))?;
     let before = |it: &History| {
         it.with_earlier_writes().map(|it| it.0).or_else(|| it.with_earlier_attempts())

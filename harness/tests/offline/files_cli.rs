@@ -734,6 +734,17 @@ fn a_minimal_history_has_the_explanation_of_the_whole() {
 }
 
 #[test]
+fn a_compressed_file_of_a_folder_is_not_skipped() {
+    for packed in ["T1.log.gz", "client-1/watch.json.gz"] {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("client-1")).unwrap();
+        fs::write(folder.path().join(packed), "").unwrap();
+        let refused = complaint(&quorate(folder.path(), &["check", "."]), 254);
+        assert!(refused.contains(packed) && refused.contains("unpack"), "{refused}");
+    }
+}
+
+#[test]
 fn a_check_does_not_overwrite_its_history() {
     let (bench, file) = (bench(), "history.jsonl");
     fs::rename(bench.path().join("bad.jsonl"), bench.path().join(file)).unwrap();

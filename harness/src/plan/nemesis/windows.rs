@@ -120,15 +120,13 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
         return without_outcomes(history);
     }
     let last = end_of(history);
-    let mut windows: Vec<Window> = Vec::new();
-    // The positions of the windows that have not ended.
-    let mut open: Vec<usize> = Vec::new();
+    let (mut windows, mut open) = (Vec::<Window>::new(), Open::default());
     for (announced, event, outcome) in actions(history) {
         let first = announced.unwrap_or(event);
+        let nodes = if event.value().is_null() { first.value() } else { event.value() };
         match fault_event(event.f()) {
             FaultEvent::Begins(kind) if outcome != "skipped" => {
-                let nodes = if event.value().is_null() { first.value() } else { event.value() };
-                open.push(windows.len());
+                open.0.push((windows.len(), named(nodes)));
                 windows.push(Window {
                     hue: hue(&kind),
                     label: affected_nodes(nodes),
@@ -142,15 +140,51 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
             // Healing is skipped if another action has ended the fault, such as the kill of a
             // paused node.
             FaultEvent::Ends(kind) if outcome != "indeterminate" => {
-                let ends = |it: &Window| it.kind == kind || is_run && ends_too(&kind, &it.kind);
-                for at in open.extract_if(.., |at| ends(&windows[*at])).collect::<Vec<_>>() {
-                    windows[at].end = event.time().0;
-                }
+                let ends = |other: &str| other == kind || is_run && ends_too(&kind, other);
+                open.end(&mut windows, ends, if is_run { &Value::Null } else { nodes }, event);
             }
             _ => {}
         }
     }
     windows
+}
+
+/// The positions of the windows that have not ended, each with the nodes that it still affects.
+#[derive(Default)]
+struct Open(Vec<(usize, BTreeSet<String>)>);
+
+impl Open {
+    /// Returns the nodes of the windows of some kinds, if there are any such windows.
+    fn nodes(&self, all: &[Window], kinds: impl Fn(&str) -> bool) -> Option<BTreeSet<String>> {
+        let own = self.0.iter().filter(|it| kinds(&all[it.0].kind));
+        own.map(|it| it.1.clone()).reduce(|one, other| &one | &other)
+    }
+
+    /// Ends the windows of some kinds. If they have all the `nodes`, it ends them only for these.
+    fn end(
+        &mut self,
+        all: &mut [Window],
+        kinds: impl Fn(&str) -> bool,
+        nodes: &Value,
+        by: EventView<'_>,
+    ) {
+        let (nodes, affected) = (named(nodes), self.nodes(all, &kinds).unwrap_or_default());
+        let is_partial = !nodes.is_empty() && nodes.is_subset(&affected);
+        self.0.retain_mut(|(at, left)| {
+            let is_meant = kinds(&all[*at].kind);
+            left.retain(|it| !is_meant || is_partial && !nodes.contains(it));
+            let has_ended = is_meant && left.is_empty();
+            all[*at].end = if has_ended { by.time().0 } else { all[*at].end };
+            !has_ended
+        });
+    }
+}
+
+/// Returns the nodes that a value lists. A word without digits may be a choice or a status.
+fn named(value: &Value) -> BTreeSet<String> {
+    let items = value.as_items().unwrap_or(std::slice::from_ref(value)).iter();
+    let names = items.filter(|it| it.as_str().is_some() || it.is_number()).map(text::plain);
+    names.filter(|it| it.contains(char::is_numeric)).collect()
 }
 
 /// Returns the faults of a tool that records no outcomes. Like Jepsen, it may record each action
@@ -159,8 +193,11 @@ fn without_outcomes(history: &History) -> Vec<Window> {
     let events: Vec<_> = history.nemesis().collect();
     let firsts: BTreeMap<_, _> =
         events.iter().rev().map(|it| (it.f().as_str(), it.index)).collect();
-    let (mut windows, mut open) = (Vec::<Window>::new(), BTreeMap::new());
-    for action in events.chunk_by(|one, next| one.f() == next.f()) {
+    let (mut windows, mut open) = (Vec::<Window>::new(), Open::default());
+    let agree = |[a, b]: [BTreeSet<_>; 2]| a.is_empty() || b.is_empty() || !a.is_disjoint(&b);
+    for action in
+        events.chunk_by(|a, b| a.f() == b.f() && agree([a, b].map(|it| named(it.value()))))
+    {
         let (first, done) = (action[0], action.get(1).unwrap_or(&action[0]));
         let f = first.f().as_str();
         let (verb, rest) = f.split_at(f.find('-').unwrap_or(f.len()));
@@ -182,17 +219,18 @@ fn without_outcomes(history: &History) -> Vec<Window> {
             "heal" => fault_event("stop-partition"),
             _ => fault_event(f),
         };
+        let nodes = if first.value().is_null() { done.value() } else { first.value() };
+        let is_new = |kind: &str| {
+            open.nodes(&windows, |it| it == kind).is_none_or(|it| !named(nodes).is_subset(&it))
+        };
         match role {
-            FaultEvent::Begins(kind) if !open.contains_key(&kind) => {
-                open.insert(kind.clone(), windows.len());
+            FaultEvent::Begins(kind) if is_new(&kind) => {
+                open.0.push((windows.len(), named(nodes)));
                 let (begin, end, event) = (first.time().0, end_of(history), first.index.0);
-                let nodes = if first.value().is_null() { done.value() } else { first.value() };
                 let (hue, label) = (hue(&kind), affected_nodes(nodes));
                 windows.push(Window { kind, hue, begin, end, label, certain: false, event });
             }
-            FaultEvent::Ends(kind) if let Some(at) = open.remove(&kind) => {
-                windows[at].end = done.time().0;
-            }
+            FaultEvent::Ends(kind) => open.end(&mut windows, |it| it == kind, nodes, *done),
             _ => {}
         }
     }
@@ -314,6 +352,13 @@ mod tests {
     }
 
     #[test]
+    fn the_restart_of_one_node_leaves_the_others_down() {
+        let events = [("kill", "1"), ("kill", "2"), ("start", "1")];
+        let all = windows(&history(&events.map(|(f, node)| (f, "installed", node))));
+        assert!(all[0].end < all[1].end);
+    }
+
+    #[test]
     fn the_restart_after_a_kill_also_ends_a_power_cut() {
         let events = ["main-phase", "kill", "power-off", "pause", "start"];
         let history = history(&events.map(|f| (f, "installed", "null")));
@@ -324,8 +369,11 @@ mod tests {
     #[test]
     fn faults_of_other_tools_need_no_outcomes() {
         let spans = |names: &str| {
-            let line = |(time, f)| {
-                format!(r#"{{"time":{time},"process":"nemesis","type":"info","f":"{f}"}}"#)
+            let line = |(time, action): (_, &str)| {
+                let (f, rest) = action.split_once(':').unwrap_or((action, "null"));
+                format!(
+                    r#"{{"time":{time},"process":"nemesis","type":"info","f":"{f}","value":{rest}}}"#
+                )
             };
             let lines: Vec<_> = names.split(' ').enumerate().map(line).collect();
             let all = windows(&jsonl::read(lines.join("\n").as_bytes(), "test").unwrap());
@@ -338,6 +386,11 @@ mod tests {
         assert_eq!(spans("kill start restart stop"), ["kill 0-2", "fault 1-3"]);
         assert_eq!(spans("restart kill start kill start"), ["kill 1-2", "kill 3-4"]);
         assert_eq!(spans("kill-db restart-db stop-db start-db"), ["kill-db 0-1", "kill-db 2-3"]);
+        assert_eq!(
+            spans("kill:1 kill:2 start:1 start:2 kill:1"),
+            ["kill 0-2", "kill 1-3", "kill 4-4"]
+        );
+        assert_eq!(spans("kill:[1,2] start:1 start:3 kill:1"), ["kill 0-2", "kill 3-3"]);
         std::assert_matches!(spans("stop-db start-db stop-db start-db start")[..], []);
     }
 

@@ -22,23 +22,31 @@ pub(crate) async fn signal_command(
     sent: Signal,
     is_alive: impl Fn() -> bool,
 ) -> Result<(), Errno> {
+    if sent == Signal::SIGCONT {
+        return resume(supervisor).await;
+    }
     let until = Instant::now() + START_MAX;
     while is_alive() && !signal(supervisor, sent)? && Instant::now() < until {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    if sent == Signal::SIGCONT { keep_going(supervisor).await } else { Ok(()) }
+    Ok(())
 }
 
-/// Continues parents until each of them has been seen waiting, because `script`, for example, stops
-/// itself when it learns that its child had been stopped.
-async fn keep_going(root: Pid) -> Result<(), Errno> {
-    let mut parents: Vec<Pid> = generations(root).into_iter().rev().skip(1).flatten().collect();
+/// Continues children before their parents, because a shell with job control gives up on a job that
+/// it sees stopped. `script` stops itself once it learns that its child had been stopped, so each
+/// parent is continued until it has been seen waiting.
+async fn resume(root: Pid) -> Result<(), Errno> {
+    let mut all = generations(root);
+    send(&all.pop().unwrap_or_default(), Signal::SIGCONT)?;
     let until = Instant::now() + TURN_MAX;
-    while !parents.is_empty() && Instant::now() < until {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-        parents.retain(|pid| is_in(*pid, &['R', 'T']));
-        let stopped = parents.iter().copied().filter(|pid| is_in(*pid, &['T']));
-        send(&Vec::from_iter(stopped), Signal::SIGCONT)?;
+    while let Some(mut parents) = all.pop() {
+        send(&parents, Signal::SIGCONT)?;
+        while !parents.is_empty() && Instant::now() < until {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            parents.retain(|pid| is_in(*pid, &['R', 'T']));
+            let stopped = parents.iter().copied().filter(|pid| is_in(*pid, &['T']));
+            send(&Vec::from_iter(stopped), Signal::SIGCONT)?;
+        }
     }
     Ok(())
 }
@@ -49,10 +57,7 @@ async fn keep_going(root: Pid) -> Result<(), Errno> {
 /// Before SIGKILL, all processes are stopped, so that none can start another that would escape.
 pub(crate) fn signal(root: Pid, signal: Signal) -> Result<bool, Errno> {
     let pids = match signal {
-        // A shell with job control gives up on a job that it sees stopped. So parents stop before
-        // their children, and continue after them.
         Signal::SIGSTOP => return Ok(!stop(root, TURN_MAX)?.is_empty()),
-        Signal::SIGCONT => generations(root).into_iter().flatten().rev().collect(),
         Signal::SIGKILL => stop(root, Duration::ZERO)?,
         _ => generations(root).concat(),
     };
@@ -60,7 +65,8 @@ pub(crate) fn signal(root: Pid, signal: Signal) -> Result<bool, Errno> {
 }
 
 /// Stops all descendants, and returns them. Repeats until there are no new ones, because processes
-/// may start others until they are stopped. Until `patience` ends, children wait for their parents.
+/// may start others until they are stopped. Until `patience` ends, children wait for their parents,
+/// which must not see them stopped.
 fn stop(root: Pid, patience: Duration) -> Result<Vec<Pid>, Errno> {
     let (mut stopped, until) = (BTreeSet::<Pid>::new(), Instant::now() + patience);
     loop {
@@ -150,24 +156,23 @@ mod tests {
     async fn wrappers_do_not_notice_pauses() {
         use std::io::Read;
         use std::process::{Command, Stdio};
-        // Both print a line when they have begun.
+        // It prints a line when `script` has begun.
         let script = "script -qec 'cat; echo; exec sleep 600' /dev/null";
-        for wrapper in ["bash -c 'set -m; sleep 600 & fg %1'", script] {
-            let mut shell = Command::new("sh");
-            shell.args(["-c", &format!("{wrapper} </dev/null 2>/dev/null; exit")]);
-            let mut shell = shell.stdout(Stdio::piped()).spawn().unwrap();
-            shell.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
-            let root = Pid::from_raw(shell.id().cast_signed());
-            let _ends =
-                scopeguard::guard((), |()| _ = (signal(root, Signal::SIGKILL), shell.wait()));
-            for _ in 0..100 {
-                for sent in [Signal::SIGSTOP, Signal::SIGCONT] {
-                    signal_command(root, sent, || true).await.unwrap();
-                    tokio::time::sleep(Duration::from_millis(1)).await;
-                }
-                let all = generations(root).concat();
-                assert!(!all.is_empty() && !all.iter().any(|it| is_in(*it, &['T'])), "{wrapper}");
+        let wrapper =
+            format!("bash -c \"set -m; {script} & fg %1 >&2\" </dev/null 2>/dev/null; exit");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &wrapper]);
+        let mut shell = shell.stdout(Stdio::piped()).spawn().unwrap();
+        shell.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        let root = Pid::from_raw(shell.id().cast_signed());
+        let _ends = scopeguard::guard((), |()| _ = (signal(root, Signal::SIGKILL), shell.wait()));
+        for _ in 0..100 {
+            for sent in [Signal::SIGSTOP, Signal::SIGCONT] {
+                signal_command(root, sent, || true).await.unwrap();
+                tokio::time::sleep(Duration::from_millis(1)).await;
             }
+            let all = generations(root).concat();
+            assert!(!all.is_empty() && !all.iter().any(|it| is_in(*it, &['T'])));
         }
     }
 

@@ -57,6 +57,9 @@ struct GroupHistory {
     commits: BTreeMap<Index, Timestamp>,
     /// The highest index that a replica has applied.
     applied: Index,
+    /// The last index that each node decided alone. A power failure may take its last steps back,
+    /// even after it has stepped down.
+    alone: BTreeMap<NodeId, Index>,
     /// The highest time at which a replica was read.
     served: Timestamp,
 }
@@ -110,9 +113,13 @@ impl Invariants {
     fn check_groups(&mut self, node: &Spanner, now: Timestamp) -> Result<Option<Broken>, Broken> {
         let id = node.config.id;
         let mut late = None;
-        // A leader that decides alone may lose its last steps in a power failure.
-        for (group, shard) in (0..).zip(&node.shards).filter(|it| !decides_alone(&it.1.replica)) {
-            let history = self.groups.entry(group).or_default();
+        for (group, shard) in (0..).zip(&node.shards) {
+            let (history, applied) =
+                (self.groups.entry(group).or_default(), shard.replica.applied());
+            history.alone.extend(decides_alone(&shard.replica).then_some((id, applied)));
+            if history.alone.get(&id) == Some(&applied) {
+                continue;
+            }
             history.check_snapshots(id, shard)?;
             let old = history.lease;
             match shard.own_lease() {
