@@ -36,7 +36,7 @@ pub const OPTIONS: &[OptionSpec] = &[LOCKS, LEASE, WRITES];
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    let locks = (0..options.number(&LOCKS, 1, 10_000)?).collect();
+    let locks = (0..=options.number(&LOCKS, 1, 10_000)?).collect();
     let lease_ms = 1000 * options.number(&LEASE, 1, 86_400)?;
     let writes = options.number(&WRITES, 1, 10_000)?;
     let (rng, turn) = (seed.stream("lock"), RoundRobin::default());
@@ -95,7 +95,7 @@ enum Step {
 struct Lock {
     lease_ms: u64,
     nodes: Vec<NodeId>,
-    /// The numbers of the locks in use.
+    /// The numbers of the locks in use. The last is a spare one.
     locks: Vec<u64>,
     writes: u64,
     rng: ChaCha8Rng,
@@ -109,13 +109,18 @@ struct Lock {
 }
 
 impl Lock {
-    /// Replaces a lock with a new one, unless a client holds it.
-    fn replace(&mut self, key: Option<&Value>) {
-        let is_held = self.next.iter().any(|step| match step {
+    fn is_held(&self, key: Option<&Value>) -> bool {
+        self.next.iter().any(|step| match step {
             Step::Acquire => false,
             Step::Write(next, _) | Step::Release(next) => next.key.as_ref() == key,
-        });
-        if !is_held && let Some(at) = self.locks.iter().position(|it| Some(&name(*it)) == key) {
+        })
+    }
+
+    /// Replaces a lock with a new one, unless a client holds it.
+    fn replace(&mut self, key: Option<&Value>) {
+        if !self.is_held(key)
+            && let Some(at) = self.locks.iter().position(|it| Some(&name(*it)) == key)
+        {
             let count = self.locks.len() as u64;
             self.locks[at] += count;
         }
@@ -133,7 +138,13 @@ impl Generator for Lock {
         let invocation = match &self.next[thread] {
             Step::Acquire => {
                 self.holds += 1;
-                let lock = self.locks[self.rng.random_range(0..self.locks.len())];
+                let (spare, usual) = (self.locks.len() - 1, &self.locks[..self.locks.len() - 1]);
+                // If waiting holders have all locks, nothing else could succeed and end their wait.
+                let is_stuck = thread == 0
+                    && self.failures > context.threads.len()
+                    && usual.iter().all(|it| self.is_held(Some(&name(*it))));
+                let lock =
+                    self.locks[if is_stuck { spare } else { self.rng.random_range(0..spare) }];
                 Invocation::new("acquire").key(name(lock)).value(self.holds)
             }
             Step::Write(invocation, _) | Step::Release(invocation) => invocation.clone(),

@@ -33,6 +33,8 @@ use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::collections::{BTreeMap, BTreeSet};
 
+const TWO_NAMES: &str = "a client held a lock under two names; give each holder its own process";
+
 /// The time during which a client holds a lock.
 #[derive(Clone, Copy)]
 struct Section<'a> {
@@ -116,6 +118,9 @@ pub fn check(history: &History) -> CheckerReport {
         let (f, at) = (op.f(), op.invoke.index);
         findings.undecided(|| format!("the `{f}` at event {at} does not have the key of its lock"));
     }
+    if has_two_names(history) {
+        findings.undecided(|| TWO_NAMES.into());
+    }
     let (mut held, shared) = (0, SharedFacts::default());
     let mut with_two_holders: BTreeSet<Option<&Value>> = BTreeSet::new();
     for (lock, mut sections) in sections(history, &mut findings) {
@@ -159,6 +164,23 @@ pub fn check(history: &History) -> CheckerReport {
         }
     }
     findings.report(held, "no lock was ever acquired")
+}
+
+/// Checks whether a process releases a hold after it has got the same lock with another value.
+fn has_two_names(history: &History) -> bool {
+    let (mut names, mut earlier) = (BTreeMap::new(), BTreeSet::new());
+    history.ops().any(|op| {
+        let (own, name) = ((op.key(), op.original_process()), op.input());
+        if op.f().as_str() == "acquire" {
+            let old = is_granted(&op).then(|| names.insert(own, name)).flatten();
+            earlier.extend(old.map(|old| (own, old)));
+            earlier.remove(&(own, name));
+        } else if op.f().as_str() == "release" {
+            names.remove(&own);
+            return earlier.contains(&(own, name));
+        }
+        false
+    })
 }
 
 /// Returns the sections that begin within one of another process, each after that one. The

@@ -129,3 +129,11 @@ fn refused_ballots_do_not_delay_a_higher_one() {
     let text = String::from_utf8_lossy(&ran.stdout);
     assert!(text.lines().any(|it| it.split_whitespace().eq(["recovery", "valid"])), "{text}");
 }
+
+/// A leader of Spanner decides alone, steps down, and loses the decision in a power failure.
+#[test]
+fn a_deposed_leader_may_forget_what_only_it_knew() {
+    let plan = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/spanner_deposed_leader.json");
+    let ran = crate::binary::quorate(tempfile::tempdir().unwrap().path(), &["sim", "--plan", plan]);
+    crate::binary::expect(&ran, 0);
+}

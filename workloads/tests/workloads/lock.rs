@@ -47,7 +47,7 @@ fn a_holder_releases_its_lock_although_most_operations_fail() {
 
 #[test]
 fn a_holder_waits_for_the_end_of_an_outage() {
-    let options = crate::options_of(["writes=5"]);
+    let options = crate::options_of(["writes=5", "locks=1"]);
     let entry = registry::find("lock").unwrap();
     let mut workload = entry.create(&options, Seed(1), &[NodeId(1)]).unwrap();
     let setup = Setup { operations_max: 60, ..Setup::clients(2) };
@@ -57,4 +57,6 @@ fn a_holder_waits_for_the_end_of_an_outage() {
     let events = simulate(&mut *workload.main(), &setup, &mut system);
     let released = events.iter().filter(|e| e.kind == EventType::Fail && e.f.as_str() == "release");
     assert_eq!(released.count(), 1, "only the first client gives up");
+    let last = events.iter().rfind(|e| e.f.as_str() == "acquire").unwrap();
+    assert_ne!(last.key, events[0].key, "it tries a lock that could be free");
 }
