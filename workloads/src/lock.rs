@@ -140,11 +140,12 @@ impl Generator for Lock {
                 self.holds += 1;
                 let (spare, usual) = (self.locks.len() - 1, &self.locks[..self.locks.len() - 1]);
                 // If waiting holders have all locks, nothing else could succeed and end their wait.
-                let is_stuck = thread == 0
-                    && self.failures > context.threads.len()
+                let is_stuck = self.failures > context.threads.len()
                     && usual.iter().all(|it| self.is_held(Some(&name(*it))));
+                // The others still need rivals, which show whether they have survived.
+                let takes_spare = is_stuck && self.rng.random();
                 let lock =
-                    self.locks[if is_stuck { spare } else { self.rng.random_range(0..spare) }];
+                    self.locks[if takes_spare { spare } else { self.rng.random_range(0..spare) }];
                 Invocation::new("acquire").key(name(lock)).value(self.holds)
             }
             Step::Write(invocation, _) | Step::Release(invocation) => invocation.clone(),
@@ -164,7 +165,11 @@ impl Generator for Lock {
         self.failures = if event.kind == EventType::Ok { 0 } else { self.failures + 1 };
         // The first client never waits, because the service may refuse all old holders for ever.
         let waits = self.failures > context.threads.len() && thread > 0;
+        let is_spare = event.key == self.locks.last().copied().map(name);
         *next = match (event.f.as_str(), &*next) {
+            ("acquire", _) if event.kind == EventType::Ok && is_spare => {
+                Step::Release(of("release"))
+            }
             ("acquire", _) if event.kind == EventType::Ok => {
                 Step::Write(of("write"), self.writes - 1)
             }

@@ -57,6 +57,7 @@ fn a_holder_waits_for_the_end_of_an_outage() {
     let events = simulate(&mut *workload.main(), &setup, &mut system);
     let released = events.iter().filter(|e| e.kind == EventType::Fail && e.f.as_str() == "release");
     assert_eq!(released.count(), 1, "only the first client gives up");
-    let last = events.iter().rfind(|e| e.f.as_str() == "acquire").unwrap();
-    assert_ne!(last.key, events[0].key, "it tries a lock that could be free");
+    let late = events[80..].iter().filter(|e| e.f.as_str() == "acquire");
+    let (held, spare): (Vec<_>, Vec<_>) = late.partition(|e| e.key == events[0].key);
+    assert!(!held.is_empty() && !spare.is_empty(), "it also tries a lock that could be free");
 }
