@@ -113,7 +113,6 @@ mod tests {
             {"time":6000000,"process":"nemesis","type":"info","f":"final-phase","value":{"messages":{"all":9,"servers":5}}}
             {"time":7000000,"process":0,"type":"invoke","f":"read","value":null}
             {"time":8000000,"process":0,"type":"fail","f":"read","value":null}"#;
-        let text = text.lines().skip(1).map(str::trim).collect::<Vec<_>>().join("\n");
         let history = jsonl::read(text.as_bytes(), "test").unwrap();
         let report = check(&history, 0.5);
         assert_eq!(report.valid, Valid::True);

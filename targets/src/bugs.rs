@@ -84,12 +84,8 @@ mod tests {
         for entry in ALL.iter() {
             assert_eq!(entry.bug.entry(), entry);
             assert_eq!(ALL.iter().find(|it| it.name == entry.name), Some(entry));
-            let json = serde_json::to_string(&entry.bug).unwrap();
-            assert_eq!(
-                json,
-                format!("\"{}\"", entry.name),
-                "plans and the command line use the same name"
-            );
+            let json = serde_json::to_value(entry.bug).unwrap();
+            assert_eq!(json, entry.name, "plans and the command line use the same name");
             assert!(entry.description.ends_with('.') && !entry.anomaly.is_empty());
         }
         assert_eq!(of("raft-kv").count(), 27);

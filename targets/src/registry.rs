@@ -371,11 +371,11 @@ pub fn host(options: &crate::host::HostOptions) -> Result<(), crate::host::HostE
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::NodeId;
+    use crate::storm::with_defaults;
 
-    fn config(options: BTreeMap<String, String>) -> Config {
-        let members: Vec<NodeId> = (1..=5).map(NodeId).collect();
-        Config { id: NodeId(1), members, bugs: Vec::new(), options }
+    fn config(options: &str) -> Config {
+        let options = with_defaults(options, &BTreeMap::new());
+        Config { options, ..Setup::new(5).nodes.remove(0) }
     }
 
     #[test]
@@ -399,49 +399,37 @@ mod tests {
             ("raft-kv", "txn-timeout-ms=5", false),
             ("raft-kv", "txn-timeout-ms=60000", false),
         ] {
-            let pairs = options.split(' ').filter_map(|option| option.split_once('='));
-            let given = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-            let result = find(target).unwrap().validate(config(given));
+            let result = find(target).unwrap().validate(config(options));
             assert_eq!(result.is_ok(), is_valid, "{target} {options}: {result:?}");
         }
     }
 
     #[test]
     fn a_disk_on_which_every_write_rots_is_refused() {
-        let validate = |every: &str| {
-            let given = [("rot-every".to_owned(), every.to_owned())].into();
-            find("chunks").unwrap().validate(config(given))
-        };
-        assert!(validate("1").is_err_and(|error| error.contains("every repair")));
-        assert_eq!(validate("2"), Ok(()));
+        let validate = |options| find("chunks").unwrap().validate(config(options));
+        assert!(validate("rot-every=1").is_err_and(|error| error.contains("every repair")));
+        assert_eq!(validate("rot-every=2"), Ok(()));
     }
 
     #[test]
     fn hunts_vary_all_options_within_their_limits() {
-        let spanner = (&SPANNER, Some(("commit", "spanner")));
-        for (target, fixed) in TARGETS.iter().map(|target| (target, None)).chain([spanner]) {
+        let spanner = (&SPANNER, "commit=spanner");
+        for (target, fixed) in TARGETS.iter().map(|target| (target, "")).chain([spanner]) {
             let TargetInfo { name, workloads, hunt_options, rare_options, .. } = target.info;
-            let with = |option: Option<(&str, &str)>| -> BTreeMap<_, _> {
-                fixed
-                    .into_iter()
-                    .chain(option)
-                    .map(|(name, value)| (name.into(), value.into()))
-                    .collect()
-            };
-            assert_eq!(find(name).unwrap().variant(&[], &with(None)).info, target.info);
+            let given = config(fixed).options;
+            let validate = |option: &str| target.validate(config(&format!("{fixed} {option}")));
+            assert_eq!(find(name).unwrap().variant(&[], &given).info, target.info);
             assert!(!workloads.is_empty(), "{name} supports no workload");
-            target.validate(config(with(None))).unwrap();
+            validate("").unwrap();
             for (option, values) in hunt_options.iter().chain(rare_options) {
                 for value in values.iter().filter(|value| !value.is_empty()) {
-                    target.validate(config(with(Some((option, value))))).unwrap();
+                    validate(&format!("{option}={value}")).unwrap();
                 }
             }
-            let error = target.validate(config(with(Some(("no-such-option", "1"))))).unwrap_err();
+            let error = validate("no-such-option=1").unwrap_err();
             let (_, known) = error.split_once("Available: ").unwrap();
             // All other values of `acks` may lose messages.
-            for option in
-                known.split(", ").filter(|it| *it != "acks" && !with(None).contains_key(*it))
-            {
+            for option in known.split(", ").filter(|it| *it != "acks" && !given.contains_key(*it)) {
                 let mut drawn = hunt_options.iter().chain(rare_options);
                 assert!(drawn.any(|(drawn, _)| *drawn == option), "{name}: hunts omit {option}");
             }

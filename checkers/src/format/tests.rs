@@ -147,16 +147,12 @@ fn errors_name_the_line_and_the_problem() {
     refuse(Format::ElleJson, "[{\"a\":1,\"a\":2}]", "h:1: duplicate field `a`");
     refuse(Format::ElleJson, "[1", "h:1: column 2: expected a map, found an integer");
     refuse(Format::ElleJson, "[", "h:1: column 2: the text ends too early");
-    refuse(
-        Format::JepsenLog,
+    let log = |text: &str, message: &str| refuse(Format::JepsenLog, text, message);
+    log(
         "0 :invoke :read nil\nhello",
         "h:2: column 1: expected `INFO  jepsen.util - ` or a process and a type",
     );
-    refuse(
-        Format::JepsenLog,
-        "0 :invoke :read",
-        "h:1: field `value` is missing: expected a line `process type f value`",
-    );
+    log("0 :invoke :read", "h:1: field `value` is missing: expected a line `process type f value`");
     for (end, certain) in [("1", Some(1)), ("1\n", None), ("[1]", None)] {
         let log = load(&format!("0 :invoke :read nil\n0 :ok :read {end}"), Format::JepsenLog);
         assert_eq!(log.notes.iter().any(|note| note.contains("cut off")), certain.is_some());
@@ -259,20 +255,12 @@ fn conventions_of_jepsens_log_are_applied() {
 #[test]
 fn unrepresentable_events_are_errors() {
     let history = load("{:type :invoke :f :get :key \"0\" :process 0}", Format::KvLog).history;
-    let refuse = |history: &History, format, message: &str| {
+    let refuse = |history: &History, format, end: &str| {
         let error = write(Vec::new(), format, history).unwrap_err();
-        assert_eq!(error.to_string(), message);
+        assert_eq!(error.to_string(), format!("event 0 cannot be represented in the format {end}"));
     };
-    refuse(
-        &history,
-        Format::JepsenLog,
-        "event 0 cannot be represented in the format jepsen-log: the format has no keys",
-    );
-    refuse(
-        &history,
-        Format::KvLog,
-        "event 0 cannot be represented in the format kv-log: each operation must have succeeded",
-    );
+    refuse(&history, Format::JepsenLog, "jepsen-log: the format has no keys");
+    refuse(&history, Format::KvLog, "kv-log: each operation must have succeeded");
     let kv = "{:process 0, :type :invoke, :f :append, :key \"0\", :value \"x 0 0 y\"}\n\
               {:process 0, :type :ok, :f :append, :key \"0\", :value \"x 0 0 y\"}\n";
     let history = load(kv, Format::KvLog).history;
@@ -287,12 +275,8 @@ fn unrepresentable_events_are_errors() {
     }
     let late = load("{:type :invoke :f :get :process 0 :original-time 5}", Format::Edn).history;
     write(Vec::new(), Format::JepsenLog, &late).unwrap_err();
-    let quotes = kv.replace("x 0", "x\\\"0");
-    refuse(
-        &load(&quotes, Format::KvLog).history,
-        Format::KvLog,
-        "event 0 cannot be represented in the format kv-log: values must be strings without quotes",
-    );
+    let quotes = load(&kv.replace("x 0", "x\\\"0"), Format::KvLog).history;
+    refuse(&quotes, Format::KvLog, "kv-log: values must be strings without quotes");
 }
 
 #[test]
@@ -333,10 +317,8 @@ fn errors_printed_as_plain_text_are_text() {
     };
     assert_eq!(error("no answer"), Value::str("no answer"));
     assert_eq!(error("refused [n1, port 80"), Value::str("refused [n1, port 80"));
-    assert_eq!(
-        error("java.io.IOException: closed\n  at Client"),
-        Value::str("java.io.IOException: closed\n  at Client")
-    );
+    let trace = "java.io.IOException: closed\n  at Client";
+    assert_eq!(error(trace), Value::str(trace));
     assert_eq!(error("timeout:\n503 Unavailable"), Value::str("timeout:\n503 Unavailable"));
     assert_eq!(error("[:timeout 5]").as_list().map(<[Value]>::len), Some(2));
 }

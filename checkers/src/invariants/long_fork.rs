@@ -115,11 +115,10 @@ mod tests {
     use crate::verdict::Valid;
 
     fn read(process: u8, values: [&str; 3]) -> [String; 2] {
-        let [a, b, c] = values;
         let reads = |[a, b, c]: [&str; 3]| format!(r#"[["r",0,{a}],["r",1,{b}],["r",2,{c}]]"#);
         [
             format!("{process} invoke read - {}", reads(["null"; 3])),
-            format!("{process} ok read - {}", reads([a, b, c])),
+            format!("{process} ok read - {}", reads(values)),
         ]
     }
 
@@ -146,8 +145,7 @@ mod tests {
 
     #[test]
     fn groups_may_overlap() {
-        let read = |keys: [u8; 2]| {
-            let [seen, unseen] = keys;
+        let read = |[seen, unseen]: [u8; 2]| {
             let value = format!(r#"[["r",{seen},1],["r",{unseen},null]]"#);
             [format!("1 invoke read - {value}"), format!("1 ok read - {value}")]
         };

@@ -259,6 +259,7 @@ pub(super) fn components(graph: &Graph, reasons: Reasons) -> graph::Components {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use DependencyKind::{Link, Rw, Ww};
     use rand::{RngExt, SeedableRng};
     use rand_chacha::ChaCha8Rng;
 
@@ -289,13 +290,7 @@ mod tests {
                         let mut edges = Edges::between(count + 1);
                         let mut tree_over = RangeTree::over(&targets);
                         let own = own.filter(|own| *own < count);
-                        edges.push_range(
-                            count as u32,
-                            &mut tree_over,
-                            low..high,
-                            own,
-                            DependencyKind::Rw,
-                        );
+                        edges.push_range(count as u32, &mut tree_over, low..high, own, Rw);
                         let graph = edges.into_graph();
                         let expected: Vec<u32> = (low as u32..high as u32)
                             .filter(|at| own != Some(*at as usize))
@@ -314,13 +309,7 @@ mod tests {
         let mut edges = Edges::between(count as usize);
         let mut tree_over = RangeTree::over(&targets);
         for source in 0..count {
-            edges.push_range(
-                source,
-                &mut tree_over,
-                0..count as usize,
-                Some(source as usize),
-                DependencyKind::Rw,
-            );
+            edges.push_range(source, &mut tree_over, 0..count as usize, Some(source as usize), Rw);
         }
         assert!(edges.len() < 30_000, "{}", edges.len());
     }
@@ -331,7 +320,7 @@ mod tests {
             let arc = Arc::new(NODES_MAX as u32 - 1, why);
             assert_eq!((arc.target(), arc.kind()), (NODES_MAX as u32 - 1, why));
         }
-        assert!(Reasons::NONE.with(DependencyKind::Rw).contains(DependencyKind::Link));
+        assert!(Reasons::NONE.with(Rw).contains(Link));
     }
 
     fn check(graph: &Graph, reasons: Reasons) {
@@ -369,14 +358,13 @@ mod tests {
             let nodes = rng.random_range(1..12_u32);
             let edges: Vec<(u32, Arc)> = (0..rng.random_range(0..30))
                 .map(|_| {
-                    let why = [DependencyKind::Ww, DependencyKind::Rw, DependencyKind::Link]
-                        [rng.random_range(0..3)];
+                    let why = [Ww, Rw, Link][rng.random_range(0..3)];
                     (rng.random_range(0..nodes), Arc::new(rng.random_range(0..nodes), why))
                 })
                 .collect();
             let graph = Graph::new(nodes as usize, &edges);
             check(&graph, Reasons::ALL);
-            check(&graph, Reasons::NONE.with(DependencyKind::Ww));
+            check(&graph, Reasons::NONE.with(Ww));
         }
     }
 
@@ -384,7 +372,7 @@ mod tests {
     fn long_chain_does_not_overflow_the_stack() {
         let nodes = 200_000_u32;
         let edges: Vec<(u32, Arc)> =
-            (0..nodes).map(|at| (at, Arc::new((at + 1) % nodes, DependencyKind::Ww))).collect();
+            (0..nodes).map(|at| (at, Arc::new((at + 1) % nodes, Ww))).collect();
         assert_eq!(components(&Graph::new(nodes as usize, &edges), Reasons::ALL).count, 1);
     }
 }

@@ -172,10 +172,8 @@ mod tests {
             let (count, edges, intervals) = random(&mut rng);
             let mut pairs = edges.clone();
             for a in 0..count as u32 {
-                for b in 0..count as u32 {
-                    if intervals.precedes(a, b) {
-                        pairs.push((a, Arc::new(b, DependencyKind::Realtime)));
-                    }
+                for b in (0..count as u32).filter(|b| intervals.precedes(a, *b)) {
+                    pairs.push((a, Arc::new(b, DependencyKind::Realtime)));
                 }
             }
             let plain = components(&Graph::new(count, &pairs), Reasons::ALL);
@@ -183,21 +181,17 @@ mod tests {
             let members = (0..count as u32).map(|at| (at, at));
             add_realtime(&mut jointed, &mut nodes, members, &intervals);
             let found = components(&Graph::new(nodes as usize, &jointed), Reasons::ALL);
+            let stuck = stuck(&Graph::new(count, &edges), Some(&intervals));
             let mut cyclic = false;
             for a in 0..count {
                 for b in 0..count {
                     let together = plain.of[a] == plain.of[b];
                     assert_eq!(together, found.of[a] == found.of[b], "{edges:?} {intervals:?}");
+                    assert!(a == b || !together || stuck.contains(&(a as u32)));
                     cyclic |= a != b && together;
                 }
             }
-            let stuck = stuck(&Graph::new(count, &edges), Some(&intervals));
             assert_eq!(!stuck.is_empty(), cyclic, "{edges:?} {intervals:?}");
-            for a in 0..count {
-                for b in (0..count).filter(|b| *b != a) {
-                    assert!(plain.of[a] != plain.of[b] || stuck.contains(&(a as u32)));
-                }
-            }
         }
     }
 }

@@ -51,8 +51,7 @@ mod tests {
     use super::*;
 
     fn check(written: &str, yes: &[i64], no: &[i64]) {
-        let value = serde_json::from_str::<serde_json::Value>(written).unwrap();
-        let predicate = Predicate::of(&Value::from(value)).unwrap();
+        let predicate = Predicate::of(&Value::from_json(written).unwrap()).unwrap();
         for value in yes {
             assert!(predicate.matches(&Value::Int(*value)), "{written} {value}");
         }
@@ -80,8 +79,7 @@ mod tests {
             "[]",
             "7",
         ] {
-            let value = serde_json::from_str::<serde_json::Value>(nonsense).unwrap();
-            assert_eq!(Predicate::of(&Value::from(value)), None, "{nonsense}");
+            assert_eq!(Predicate::of(&Value::from_json(nonsense).unwrap()), None, "{nonsense}");
         }
     }
 }

@@ -132,18 +132,11 @@ mod tests {
     #[test]
     fn maps_and_sets_have_no_order() {
         let pair = |k: i64, v: i64| (Value::Int(k), Value::Int(v));
-        check_same(
-            &Value::Map([pair(1, 2), pair(3, 4)].into()),
-            &Value::Map([pair(3, 4), pair(1, 2)].into()),
-        );
-        check_same(
-            &Value::Set([Value::Int(1), Value::Null].into()),
-            &Value::Set([Value::Null, Value::Int(1)].into()),
-        );
-        assert_ne!(
-            Value::list([Value::Int(1), Value::Null]),
-            Value::list([Value::Null, Value::Int(1)])
-        );
+        let map = |pairs: [(Value, Value); 2]| Value::Map(pairs.into());
+        check_same(&map([pair(1, 2), pair(3, 4)]), &map([pair(3, 4), pair(1, 2)]));
+        let (items, reversed) = ([Value::Int(1), Value::Null], [Value::Null, Value::Int(1)]);
+        check_same(&Value::Set(items.clone().into()), &Value::Set(reversed.clone().into()));
+        assert_ne!(Value::list(items), Value::list(reversed));
     }
 
     #[test]

@@ -220,13 +220,8 @@ mod tests {
         check(&Value::Float(0.25), "0.25");
         let big = Value::BigInt("123456789012345678901".into());
         assert_eq!(big.to_string(), "123456789012345678901");
-        assert_eq!(
-            Value::from(serde_json::json!(u64::MAX)),
-            Value::BigInt(u64::MAX.to_string().into())
-        );
-        assert_eq!(
-            serde_json::Value::from(&Value::BigInt(u64::MAX.to_string().into())),
-            serde_json::json!(u64::MAX)
-        );
+        let max = Value::BigInt(u64::MAX.to_string().into());
+        assert_eq!(Value::from(serde_json::json!(u64::MAX)), max);
+        assert_eq!(serde_json::Value::from(&max), serde_json::json!(u64::MAX));
     }
 }

@@ -189,16 +189,11 @@ mod tests {
 
     fn history(reads: [u8; 2]) -> History {
         let op = |f: &str, value: u8| {
-            let line = |kind: &str| {
-                format!(
-                    "{{\"time\":0,\"process\":0,\"type\":\"{kind}\",\"f\":\"{f}\",\
-                     \"key\":\"x\",\"value\":{value}}}\n"
-                )
-            };
-            line("invoke") + &line("ok")
+            let rest = format!(r#""time":0,"process":0,"f":"{f}","key":"x","value":{value}"#);
+            ["invoke", "ok"].map(|kind| format!("{{\"type\":\"{kind}\",{rest}}}\n"))
         };
         let all = [("write", 1), ("write", 2), ("read", reads[0]), ("read", reads[1])];
-        let text: String = all.into_iter().map(|(f, value)| op(f, value)).collect();
+        let text: String = all.into_iter().flat_map(|(f, value)| op(f, value)).collect();
         jsonl::read(text.as_bytes(), "test").unwrap()
     }
 

@@ -176,16 +176,11 @@ mod tests {
     }
 
     fn result() -> impl Strategy<Value = AttemptResult> {
-        prop_oneof![
-            6 => Just(AttemptResult::Answered),
-            1 => Just(AttemptResult::Refused),
-            1 => Just(AttemptResult::ResponseLost),
-            1 => Just(AttemptResult::Delayed),
-            1 => Just(AttemptResult::Unavailable),
-            1 => Just(AttemptResult::Unknown),
-            1 => Just(AttemptResult::Restart),
-            1 => Just(AttemptResult::Conflict),
-        ]
+        use AttemptResult::{
+            Conflict, Delayed, Refused, ResponseLost, Restart, Unavailable, Unknown,
+        };
+        let faults = vec![Refused, ResponseLost, Delayed, Unavailable, Unknown, Restart, Conflict];
+        prop_oneof![6 => Just(AttemptResult::Answered), 7 => prop::sample::select(faults)]
     }
 
     proptest! {

@@ -124,14 +124,10 @@ proptest! {
 
     #[test]
     fn writes_without_a_session_are_not_retried_once_they_may_have_arrived(
-        read: bool, session: bool, results in prop::collection::vec(result(), 0..40),
+        results in prop::collection::vec(result(), 0..40),
     ) {
-        let run = run(&request(read, session), &results, Duration::from_millis(1));
-        let arrived = run.results.iter().position(may_have_arrived);
-        if let Some(first) = arrived
-            && !read
-            && !session
-        {
+        let run = run(&request(false, false), &results, Duration::from_millis(1));
+        if let Some(first) = run.results.iter().position(may_have_arrived) {
             prop_assert_eq!(first + 1, run.results.len());
         }
     }

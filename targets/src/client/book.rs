@@ -54,9 +54,7 @@ impl AddressBook {
     pub fn set(&self, node: NodeId, addr: Option<SocketAddr>) {
         match addr {
             Some(addr) => self.set_url(node, &format!("http://{addr}")),
-            None => {
-                self.entries.write().unwrap_or_else(PoisonError::into_inner).remove(&node);
-            }
+            None => _ = self.entries.write().unwrap_or_else(PoisonError::into_inner).remove(&node),
         }
     }
 

@@ -163,8 +163,7 @@ impl Write {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::txn::Kind;
-    use crate::api::txn::{Op, TxnId};
+    use crate::api::txn::{Kind, Op, TxnId};
     use serde_json::json;
 
     #[test]

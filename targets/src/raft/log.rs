@@ -184,11 +184,10 @@ mod tests {
         /// Compaction and truncation do not change the remaining entries.
         #[test]
         fn truncation_and_compaction_keep_the_other_entries(
-            terms in prop::collection::vec(1u64..4, 0..20),
+            mut terms in prop::collection::vec(1u64..4, 0..20),
             cut in 0u64..25,
             keep in 0u64..25,
         ) {
-            let mut terms = terms;
             terms.sort_unstable();
             let mut log = log(0, &terms);
             log.truncate(Index(keep + 1));

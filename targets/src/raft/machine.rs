@@ -254,10 +254,7 @@ mod tests {
             whole(&[(Kind::W, "x", json!(9)), (Kind::Append, "y", json!(1))]),
         ] {
             let response = apply(&mut state, &abort, 2);
-            assert!(
-                matches!(response, Response::Txn(txn::Response::Aborted { .. })),
-                "{response:?}"
-            );
+            std::assert_matches!(response, Response::Txn(txn::Response::Aborted { .. }));
             assert_eq!(state.machine, before);
         }
     }

@@ -261,8 +261,7 @@ mod tests {
 
     #[test]
     fn a_healthy_link_keeps_order_and_loses_nothing() {
-        let results = results(LAN, 1_000);
-        let arrivals = arrivals(&results);
+        let arrivals = arrivals(&results(LAN, 1_000));
         assert_eq!(arrivals.len(), 1_000);
         assert!(arrivals.is_sorted());
     }
@@ -314,11 +313,7 @@ mod tests {
             let mut network: Network<()> = Network::new(Seed(1), 2, link);
             // Far enough apart that no message waits for the previous one.
             let sent = (0..10_000).map(|i| Nanos(i * 1_000_000));
-            sent.map(|now| match network.send(0, 1, now) {
-                SendResult::Arrives { at, .. } => (at - now).0,
-                _ => 0,
-            })
-            .collect()
+            sent.map(|now| (arrivals(&[network.send(0, 1, now)])[0] - now).0).collect()
         };
         let repeats = |delays: &[u64]| delays.windows(2).filter(|pair| pair[0] == pair[1]).count();
         let mean = |delays: &[u64]| delays.iter().sum::<u64>() / delays.len() as u64;
@@ -338,10 +333,8 @@ mod tests {
         assert_eq!((at[0], at[249]), (Nanos::from_millis(4), Nanos::from_secs(1)));
         assert!((250..=251).contains(&at.len()), "{}", at.len());
         network.set_link(0, 1, Link::delayed(Delay::NONE));
-        let SendResult::Arrives { at, .. } = network.send(0, 1, Nanos::from_secs(2)) else {
-            panic!()
-        };
-        assert_eq!(at, Nanos::from_secs(2));
+        let now = Nanos::from_secs(2);
+        assert_eq!(arrivals(&[network.send(0, 1, now)]), [now]);
     }
 
     #[test]

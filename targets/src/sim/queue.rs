@@ -54,10 +54,7 @@ mod tests {
             queue.push(Nanos(time), event);
         }
         assert_eq!(queue.next_time(), Some(Nanos(1)));
-        let mut order = String::new();
-        while let Some((_, event)) = queue.pop(Nanos(5)) {
-            order.push(event);
-        }
+        let order: String = std::iter::from_fn(|| Some(queue.pop(Nanos(5))?.1)).collect();
         assert_eq!((order.as_str(), queue.len()), ("abcd", 1));
     }
 }

@@ -114,19 +114,16 @@ impl<T: Ord + Clone> Timers<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn same(count: Nanos) -> Nanos {
-        count
-    }
+    use std::convert::identity;
 
     #[test]
     fn a_later_deadline_needs_no_new_event() {
         let mut timers = Timers::new();
         let ticket = timers.set(&'a', Nanos(10), Nanos(10)).unwrap();
         assert_eq!(timers.set(&'a', Nanos(15), Nanos(15)), None);
-        assert_eq!(timers.check(&'a', ticket, Nanos(10), same), TimerCheck::Later(Nanos(15)));
-        assert_eq!(timers.check(&'a', ticket, Nanos(15), same), TimerCheck::Fire);
-        assert_eq!(timers.check(&'a', ticket, Nanos(15), same), TimerCheck::Stale);
+        assert_eq!(timers.check(&'a', ticket, Nanos(10), identity), TimerCheck::Later(Nanos(15)));
+        assert_eq!(timers.check(&'a', ticket, Nanos(15), identity), TimerCheck::Fire);
+        assert_eq!(timers.check(&'a', ticket, Nanos(15), identity), TimerCheck::Stale);
     }
 
     #[test]
@@ -134,10 +131,10 @@ mod tests {
         let mut timers = Timers::new();
         let late = timers.set(&'a', Nanos(10), Nanos(10)).unwrap();
         let early = timers.set(&'a', Nanos(5), Nanos(5)).unwrap();
-        assert_eq!(timers.check(&'a', early, Nanos(5), same), TimerCheck::Fire);
+        assert_eq!(timers.check(&'a', early, Nanos(5), identity), TimerCheck::Fire);
         let again = timers.set(&'a', Nanos(20), Nanos(20)).unwrap();
-        assert_eq!(timers.check(&'a', late, Nanos(10), same), TimerCheck::Stale);
-        assert_eq!(timers.check(&'a', again, Nanos(20), same), TimerCheck::Fire);
+        assert_eq!(timers.check(&'a', late, Nanos(10), identity), TimerCheck::Stale);
+        assert_eq!(timers.check(&'a', again, Nanos(20), identity), TimerCheck::Fire);
     }
 
     #[test]
@@ -147,8 +144,8 @@ mod tests {
         timers.cancel(&'a');
         assert_eq!(timers.running().count(), 0);
         assert_eq!(timers.set(&'a', Nanos(12), Nanos(12)), None);
-        assert_eq!(timers.check(&'a', ticket, Nanos(10), same), TimerCheck::Later(Nanos(12)));
+        assert_eq!(timers.check(&'a', ticket, Nanos(10), identity), TimerCheck::Later(Nanos(12)));
         timers.cancel(&'a');
-        assert_eq!(timers.check(&'a', ticket, Nanos(12), same), TimerCheck::Stale);
+        assert_eq!(timers.check(&'a', ticket, Nanos(12), identity), TimerCheck::Stale);
     }
 }

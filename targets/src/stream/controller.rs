@@ -262,14 +262,8 @@ mod tests {
     #[test]
     fn a_commit_from_before_a_restart_comes_too_late() {
         let (node, name) = (NodeId(1), Session { client: 1, seq: 1 });
-        let rules = Rules {
-            members: [node].into(),
-            partitions: 1,
-            acks: Acks::All,
-            min_in_sync: 1,
-            accepts_expelled: false,
-            ends_current: false,
-        };
+        let config = crate::sim::Setup::new(1).nodes.remove(0);
+        let rules = ControllerState::rules(&mut Reader::new(&config.options), &config);
         let mut state = ControllerState::default();
         for command in [
             ControllerCommand::BeginTxn { name, node, partitions: [0].into() },

@@ -217,7 +217,7 @@ impl Stream {
                     self.advance_high_watermark(partition, cx);
                 }
                 Some(at)
-                    if at < part.log.high() && self.reported_markers.insert((name, partition)) =>
+                    if at < part.log.high && self.reported_markers.insert((name, partition)) =>
                 {
                     self.send_command(ControllerCommand::MarkerCommitted { name, partition }, cx);
                 }

@@ -77,11 +77,8 @@ mod tests {
     fn only_the_owner_of_a_partition_commits_its_position() {
         let mut group = Group::default();
         let commit = |group: &mut Group, member, generation, next, accepts_expelled| {
-            group.commit(
-                member,
-                ConsumerPosition { generation, partition: 0, next },
-                accepts_expelled,
-            );
+            let seen = ConsumerPosition { generation, partition: 0, next };
+            group.commit(member, seen, accepts_expelled);
             group.position(0)
         };
         group.join(7, NodeId(1));

@@ -68,9 +68,9 @@ impl Invariants {
         let compared = self.compared.entry((id, partition)).or_default();
         let committed = self.committed.entry(partition).or_default();
         // Messages that were truncated and fetched again are compared again.
-        let from = (*compared).min(log.high()) as usize;
-        let high = log.high() as usize;
-        *compared = log.high();
+        let from = (*compared).min(log.high) as usize;
+        let high = log.high as usize;
+        *compared = log.high;
         let mut new = Vec::new();
         for (offset, record) in log.all()[..high].iter().enumerate().skip(from) {
             match committed.get(offset) {

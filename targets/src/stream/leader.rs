@@ -81,7 +81,7 @@ impl LocalPartition {
     /// answer without messages would look like the end of the log.
     pub(super) fn hides_messages(&self) -> bool {
         let floor = self.leadership.as_ref().map_or(0, |leadership| leadership.floor);
-        self.log.high() < floor || self.log.stable() < self.log.high()
+        self.log.high < floor || self.log.stable() < self.log.high
     }
 }
 

@@ -40,7 +40,7 @@ pub enum RecordRole {
 pub struct Log {
     records: Vec<Arc<LogRecord>>,
     /// The high watermark: all messages before this offset are known to be committed.
-    pub(super) high: u64,
+    pub high: u64,
     /// For each producer, the number and step of its last message, and its offset. Only leaders
     /// need this and the following fields.
     producers: BTreeMap<u64, ((u64, u16), u64)>,
@@ -54,11 +54,6 @@ impl Log {
     /// Returns the number of messages.
     pub fn end(&self) -> u64 {
         self.records.len() as u64
-    }
-
-    /// Returns the high watermark.
-    pub fn high(&self) -> u64 {
-        self.high
     }
 
     /// Returns all messages.

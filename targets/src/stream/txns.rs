@@ -122,6 +122,7 @@ mod tests {
 
     const FIRST: Session = Session { client: 1, seq: 4 };
     const NEXT: Session = Session { client: 1, seq: 6 };
+    const COMMITTED: TxnState = TxnState::Ended { commits: true };
 
     #[test]
     fn the_next_transaction_waits_for_all_markers() {
@@ -131,22 +132,16 @@ mod tests {
         assert_eq!([FIRST, NEXT].map(|name| txns.state(name)), [TxnState::Open, TxnState::Blocked]);
         txns.end(FIRST, true, false);
         txns.end(FIRST, false, false);
-        assert_eq!(
-            txns.state(FIRST),
-            TxnState::Ended { commits: true },
-            "only the first decision counts"
-        );
+        assert_eq!(txns.state(FIRST), COMMITTED, "only the first decision counts");
         assert_eq!(txns.unmarked().collect::<Vec<_>>(), [(FIRST, true, 0), (FIRST, true, 2)]);
         txns.record_marker(FIRST, 0);
         assert_eq!(txns.state(NEXT), TxnState::Blocked);
         txns.record_marker(FIRST, 2);
         assert_eq!(txns.state(NEXT), TxnState::New);
-        assert_eq!(txns.state(FIRST), TxnState::Ended { commits: true });
+        assert_eq!(txns.state(FIRST), COMMITTED);
         txns.begin(NEXT, NodeId(1), &[0].into());
-        assert_eq!(
-            [FIRST, NEXT].map(|name| txns.state(name)),
-            [TxnState::Superseded, TxnState::Open]
-        );
+        assert_eq!(txns.state(FIRST), TxnState::Superseded);
+        assert_eq!(txns.state(NEXT), TxnState::Open);
     }
 
     #[test]
@@ -157,8 +152,7 @@ mod tests {
             txns.end(FIRST, true, ends_current);
             txns.begin(NEXT, NodeId(1), &[0].into());
             txns.end(FIRST, true, ends_current);
-            let expected =
-                if ends_current { TxnState::Ended { commits: true } } else { TxnState::Open };
+            let expected = if ends_current { COMMITTED } else { TxnState::Open };
             assert_eq!(txns.state(NEXT), expected);
         }
     }

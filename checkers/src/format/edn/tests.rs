@@ -39,16 +39,9 @@ fn reads_numbers() {
     check("+12", Value::Int(12), "12");
     check("1N", Value::Int(1), "1");
     check("9223372036854775807", Value::Int(i64::MAX), "9223372036854775807");
-    check(
-        "9223372036854775808",
-        Value::BigInt("9223372036854775808".into()),
-        "9223372036854775808N",
-    );
-    check(
-        "-9223372036854775809N",
-        Value::BigInt("-9223372036854775809".into()),
-        "-9223372036854775809N",
-    );
+    let big = |text: &str| Value::BigInt(text.into());
+    check("9223372036854775808", big("9223372036854775808"), "9223372036854775808N");
+    check("-9223372036854775809N", big("-9223372036854775809"), "-9223372036854775809N");
     check("1.5", Value::Float(1.5), "1.5");
     check("1.", Value::Int(1), "1");
     check("-0.0", Value::Int(0), "0");
@@ -74,11 +67,8 @@ fn reads_numbers() {
 fn reads_names() {
     check("nil", Value::Null, "nil");
     check(":a", keyword("a"), ":a");
-    check(
-        ":jepsen.nemesis/start-1?",
-        keyword("jepsen.nemesis/start-1?"),
-        ":jepsen.nemesis/start-1?",
-    );
+    let qualified = ":jepsen.nemesis/start-1?";
+    check(qualified, keyword("jepsen.nemesis/start-1?"), qualified);
     check(":a:b", keyword("a:b"), ":a:b");
     check(":1", keyword("1"), ":1");
     check("foo/bar", Value::Symbol("foo/bar".into()), "foo/bar");
@@ -122,27 +112,12 @@ fn reads_collections() {
     check("{:a(1,nil)}", Value::Map([pair].into()), "{:a [1 nil]}");
     check("#{1 :b}", Value::Set([Value::Int(1), keyword("b")].into()), "#{1 :b}");
     check("[]", Value::list([]), "[]");
-    check(
-        "#inst \"2020\"",
-        Value::Tagged(Box::new(("inst".into(), Value::str("2020")))),
-        "#inst \"2020\"",
-    );
-    check(
-        "#a.b.Op{:x 1}",
-        Value::Tagged(Box::new((
-            "a.b.Op".into(),
-            Value::Map([(keyword("x"), Value::Int(1))].into()),
-        ))),
-        "#a.b.Op {:x 1}",
-    );
-    check(
-        "#:n{:a 1, :_/b 2, :c/d 3}",
-        Value::Map(
-            [(keyword("n/a"), 1.into()), (keyword("b"), 2.into()), (keyword("c/d"), 3.into())]
-                .into(),
-        ),
-        "{:n/a 1, :b 2, :c/d 3}",
-    );
+    let tagged = |tag: &str, value: Value| Value::Tagged(Box::new((tag.into(), value)));
+    let field = |name: &str, number: i64| (keyword(name), Value::Int(number));
+    check("#inst \"2020\"", tagged("inst", Value::str("2020")), "#inst \"2020\"");
+    check("#a.b.Op{:x 1}", tagged("a.b.Op", Value::Map([field("x", 1)].into())), "#a.b.Op {:x 1}");
+    let fields = [field("n/a", 1), field("b", 2), field("c/d", 3)];
+    check("#:n{:a 1, :_/b 2, :c/d 3}", Value::Map(fields.into()), "{:n/a 1, :b 2, :c/d 3}");
     refuse("[1 2", 4, "the text ends before `[` is closed");
     refuse("{1 2 3}", 0, "a map has a key without a value");
     refuse("{1 2 1 3}", 0, "1 appears twice");

@@ -16,27 +16,13 @@ fn refuse(text: &str, at: usize, problem: Problem) {
 
 #[test]
 fn agrees_with_serde_json() {
-    for text in [
-        "null",
-        " true ",
-        "false",
-        "0",
-        "-1",
-        "12.5",
-        "-0.0",
-        "1e3",
-        "1E-7",
-        "\"\"",
-        r#""a\"b\\\/\b\f\n\r\té\u00e9\ud83d\ude00""#,
-        "[]",
-        "[1,[2,[]],{}]",
-        r#"{"a":1,"b":{"c":[null]}}"#,
-        "9223372036854775807",
-        "-9223372036854775808",
-        "18446744073709551615",
-        "0.1",
-        "123456789.123",
-    ] {
+    let words = ["null", " true ", "false"];
+    let integers =
+        ["0", "-1", "9223372036854775807", "-9223372036854775808", "18446744073709551615"];
+    let floats = ["12.5", "-0.0", "1e3", "1E-7", "0.1", "123456789.123"];
+    let strings = ["\"\"", r#""a\"b\\\/\b\f\n\r\té\u00e9\ud83d\ude00""#];
+    let collections = ["[]", "[1,[2,[]],{}]", r#"{"a":1,"b":{"c":[null]}}"#];
+    for text in [&words[..], &integers, &floats, &strings, &collections].concat() {
         let serde: serde_json::Value = serde_json::from_str(text).unwrap();
         assert_eq!(read(text).unwrap(), Value::from(serde), "{text}");
     }

@@ -146,21 +146,19 @@ fn a_slow_poll_may_return_a_message_after_the_empty_polls() {
         r#"8 invoke poll - [["poll"]]"#,
     ];
     let (polls, late) = ([begin, empty].repeat(3), [r#"8 ok poll - [["poll",{"a":[[0,1]]}]]"#]);
-    assert_eq!(check(&history(&[&start[..], &polls[..], &late[..]].concat())).valid, Valid::True);
+    let valid = |lines: &[&str]| check(&history(lines)).valid;
+    assert_eq!(valid(&[&start[..], &polls[..], &late[..]].concat()), Valid::True);
     // The log still delivered the message after the reading had begun.
-    assert_eq!(
-        check(&history(&[&start[..], &late[..], &polls[..]].concat())).valid,
-        Valid::Unknown
-    );
+    assert_eq!(valid(&[&start[..], &late[..], &polls[..]].concat()), Valid::Unknown);
     // The consumer that got nothing may still have been connecting.
     let early = [&start[..2], &start[4..], &late[..], &start[2..4], &polls[..]].concat();
-    assert_eq!(check(&history(&early)).valid, Valid::Unknown);
+    assert_eq!(valid(&early), Valid::Unknown);
     // The final phase of a run waits for that.
     let phase = [&early[..4], &[r#""nemesis" info final-phase - null"#], &early[4..]].concat();
     let run = [r#""nemesis" info main-phase - null"#, r#""nemesis" info run-ended - null"#];
     assert_eq!(kinds(&check(&history(&[&run[..1], &phase, &run[1..]].concat()))), ["unseen"]);
     // That of another tool may not.
-    assert_eq!(check(&history(&phase)).valid, Valid::Unknown);
+    assert_eq!(valid(&phase), Valid::Unknown);
 }
 
 #[test]

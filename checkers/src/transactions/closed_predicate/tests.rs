@@ -98,7 +98,8 @@ struct Database<'r> {
 }
 
 /// Returns a random table produced by such a database.
-fn random(rng: &mut ChaCha8Rng, kind: Kind) -> Table {
+fn random(seed: u64, kind: Kind) -> Table {
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
     let mut table = Table::default();
     let session = table.add_session(0);
     table.begin(session, Outcome::Ok, None, None);
@@ -214,8 +215,7 @@ fn each_edge_holds_in_all_serial_orders() {
     let mut counts: BTreeMap<DependencyKind, u64> = BTreeMap::new();
     let mut serial = 0;
     for seed in 0..histories() {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let table = random(&mut rng, Kind::Sloppy);
+        let table = random(seed, Kind::Sloppy);
         let orders = orders(&table);
         if orders.is_empty() {
             continue;
@@ -265,8 +265,7 @@ fn checked(table: &Table, model: &str) -> crate::verdict::CheckerReport {
 fn a_table_without_anomalies_has_a_serial_order() {
     let mut counts = [0_u64; 2];
     for seed in 0..histories() {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let table = random(&mut rng, Kind::Once);
+        let table = random(seed, Kind::Once);
         let expected = !orders(&table).is_empty();
         let report = checked(&table, "serializable");
         let found = report.valid != Valid::False;
@@ -282,8 +281,7 @@ fn a_table_without_anomalies_has_a_serial_order() {
 fn snapshots_show_write_skew_and_nothing_worse() {
     let mut skews = 0;
     for seed in 0..histories() {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let table = random(&mut rng, Kind::Snapshots);
+        let table = random(seed, Kind::Snapshots);
         let report = checked(&table, "snapshot-isolation");
         let words: Vec<String> = (0..table.len() as u32).map(|txn| table.describe(txn)).collect();
         assert!(report.valid != Valid::False, "seed {seed}: {words:#?} {report:#?}");

@@ -2,6 +2,7 @@
 
 use super::shape::classify;
 use super::*;
+use DependencyKind::{Process, Realtime};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -19,8 +20,7 @@ fn all_kinds(pairs: &[(u32, u32, DependencyKind)], count: u32) -> KindSet {
             if *to == first {
                 let whys: Vec<DependencyKind> =
                     path.iter().map(|step| step.1).chain([*why]).collect();
-                let mixed = whys.contains(&DependencyKind::Process)
-                    && whys.contains(&DependencyKind::Realtime);
+                let mixed = whys.contains(&Process) && whys.contains(&Realtime);
                 if !mixed {
                     *kinds = kinds.with(classify(std::slice::from_ref(&whys)));
                 }
@@ -52,14 +52,7 @@ fn agrees_with_exhaustive_search() {
         let predicates = rng.random::<bool>();
         let mut pairs: Vec<(u32, u32, DependencyKind)> = (0..rng.random_range(1..9))
             .map(|_| {
-                let whys = [
-                    DependencyKind::Ww,
-                    DependencyKind::Wr,
-                    DependencyKind::Rw,
-                    DependencyKind::Rw,
-                    DependencyKind::Wrp,
-                    DependencyKind::Rwp,
-                ];
+                let whys = [Ww, Wr, Rw, Rw, Wrp, Rwp];
                 let why = whys[rng.random_range(0..if predicates { 6 } else { 4 })];
                 (rng.random_range(0..count), rng.random_range(0..count), why)
             })
@@ -72,7 +65,7 @@ fn agrees_with_exhaustive_search() {
         if timed {
             for a in 0..count {
                 for b in (0..count).filter(|b| intervals.precedes(a, *b)) {
-                    pairs.push((a, b, DependencyKind::Realtime));
+                    pairs.push((a, b, Realtime));
                 }
             }
         }

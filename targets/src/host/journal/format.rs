@@ -51,9 +51,7 @@ pub(super) enum Damage {
 pub(super) fn header(owner: &Owner) -> Vec<u8> {
     let mut bytes = MAGIC.to_vec();
     bytes.extend(VERSION.to_be_bytes());
-    let node = owner.node;
-    let target = serde_json::Value::from(owner.target.as_str());
-    put(&mut bytes, format!(r#"{{"target":{target},"node":{node}}}"#).as_bytes());
+    put(&mut bytes, &serde_json::to_vec(owner).unwrap_or_default());
     bytes
 }
 

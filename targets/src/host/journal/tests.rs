@@ -18,6 +18,11 @@ fn records(dir: &Path) -> Vec<u64> {
     reopen(dir, Disk::Sync).1
 }
 
+fn write_and_close(mut journal: Journal<JournalFile>, records: &[u64]) {
+    records.iter().try_for_each(|record| journal.append(record)).unwrap();
+    journal.write().unwrap();
+}
+
 #[tokio::test]
 async fn synced_records_survive() {
     for disk in [Disk::Sync, Disk::Simulated] {
@@ -41,18 +46,14 @@ async fn a_power_failure_loses_unsynced_records() {
     let (mut journal, _) = reopen(dir.path(), Disk::Simulated);
     journal.append(&1).unwrap();
     journal.sync().await.unwrap();
-    journal.append(&2).unwrap();
-    journal.write().unwrap();
-    drop(journal);
+    write_and_close(journal, &[2]);
     assert_eq!(records(dir.path()), [1, 2], "a kill loses nothing");
     lose_unsynced(dir.path()).unwrap();
     assert_eq!(records(dir.path()), [1]);
     // The records that a node has read at startup count as synced.
     let (mut journal, _) = reopen(dir.path(), Disk::Simulated);
     journal.rewrite([7, 8, 9].map(erase).into()).await.unwrap();
-    journal.append(&3).unwrap();
-    journal.write().unwrap();
-    drop(journal);
+    write_and_close(journal, &[3]);
     lose_unsynced(dir.path()).unwrap();
     assert_eq!(records(dir.path()), [7, 8, 9]);
 }
@@ -102,21 +103,14 @@ fn an_interrupted_rewrite_changes_nothing() {
 #[test]
 fn a_torn_tail_is_truncated_on_disk() {
     let dir = tempdir().unwrap();
-    let (mut journal, _) = reopen(dir.path(), Disk::Sync);
-    for record in [1, 2] {
-        journal.append(&record).unwrap();
-    }
-    journal.write().unwrap();
-    drop(journal);
+    write_and_close(reopen(dir.path(), Disk::Sync).0, &[1, 2]);
     let path = dir.path().join("journal");
     let bytes = fs::read(&path).unwrap();
     for torn in 1..=9 {
         fs::write(&path, &bytes[..bytes.len() - torn]).unwrap();
-        let (mut journal, intact) = reopen(dir.path(), Disk::Sync);
+        let (journal, intact) = reopen(dir.path(), Disk::Sync);
         assert_eq!(intact, [1]);
-        journal.append(&3).unwrap();
-        journal.write().unwrap();
-        drop(journal);
+        write_and_close(journal, &[3]);
         assert_eq!(records(dir.path()), [1, 3], "new records do not continue the torn one");
     }
     for torn in 19..=bytes.len() {
@@ -150,12 +144,7 @@ fn the_directory_stays_locked_until_a_rewrite_has_ended() {
 /// Returns the error from opening a journal that was changed in this way.
 fn open_error(change: impl FnOnce(&mut Vec<u8>)) -> String {
     let dir = tempdir().unwrap();
-    let (mut journal, _) = reopen(dir.path(), Disk::Sync);
-    for record in [1, 2, 3] {
-        journal.append(&record).unwrap();
-    }
-    journal.write().unwrap();
-    drop(journal);
+    write_and_close(reopen(dir.path(), Disk::Sync).0, &[1, 2, 3]);
     let path = dir.path().join("journal");
     let mut bytes = fs::read(&path).unwrap();
     change(&mut bytes);

@@ -57,7 +57,7 @@ impl ScenarioNode for Stream {
         let consumed = self.group().positions().get(&0);
         let consumed = consumed.map_or_default(|end| format!(", consumed {end}"));
         let leads: String = leads.collect();
-        format!("log {{{records}}}, committed {}{leads}{consumed}", log.high())
+        format!("log {{{records}}}, committed {}{leads}{consumed}", log.high)
     }
 }
 

@@ -7,11 +7,8 @@ use quorate_targets::seed::Seed;
 /// Returns the nodes that each node hears, including itself.
 fn hears(nodes: &[NodeId], grudge: &Grudge) -> BTreeMap<NodeId, BTreeSet<NodeId>> {
     let hears = |node: &NodeId| {
-        nodes
-            .iter()
-            .filter(|peer| !grudge.get(node).is_some_and(|unheard| unheard.contains(peer)))
-            .copied()
-            .collect()
+        let unheard = grudge.get(node).cloned().unwrap_or_default();
+        nodes.iter().filter(|peer| !unheard.contains(peer)).copied().collect()
     };
     nodes.iter().map(|node| (*node, hears(node))).collect()
 }
