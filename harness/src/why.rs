@@ -25,7 +25,7 @@ use crate::plan::Plan;
 use crate::plan::nemesis::windows::end_of;
 use crate::run::messages::Message;
 use crate::usage::usage_error;
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use experiment::Experiment;
 use explanation::{Explanation, Jump, Point};
 use quorate_checkers::final_phase;
@@ -48,9 +48,8 @@ pub fn explain(
     seeds: u32,
     report: &mut dyn FnMut(u32),
 ) -> Result<Explanation> {
-    if plan.branch.is_some() || plan.omitted_message.is_some() {
-        return Err(usage_error("this plan is a variation of a run; explain the original"));
-    }
+    let why = "this plan is a variation of a run; explain the original";
+    ensure!(plan.branch.is_none() && plan.omitted_message.is_none(), usage_error(why));
     let end = |anomaly| trial::last_time(history, anomaly).map_or(end_of(history), |at| at.0);
     let reason = trial::violations(verdict).next().map(trial::reason);
     let same = trial::violations(verdict).filter(|anomaly| Some(trial::reason(anomaly)) == reason);

@@ -36,7 +36,6 @@ use journal::JournalFile;
 use node_loop::NodeLoop;
 use peers::Checksum;
 use std::collections::BTreeMap;
-use std::future::Future;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;

@@ -122,10 +122,8 @@ fn mark(line: &str) -> &str {
     let number = numbered(0);
     // A path may begin like the number of a line of context.
     let has_both = name.and_then(|it| it.strip_suffix(':')).is_some_and(|it| it.contains(".log:"));
-    let marks = [before_map, name, number.filter(|it| !(has_both && it.ends_with('-')))]
-        .into_iter()
-        .flatten();
-    let mut marks = marks.filter(|mark| mark.ends_with([':', '-']));
+    let marks = [before_map, name, number.filter(|it| !(has_both && it.ends_with('-')))];
+    let mut marks = marks.into_iter().flatten().filter(|mark| mark.ends_with([':', '-']));
     let is_word =
         |text: &&str| text.split(':').all(|it| !it.trim_start().contains(char::is_whitespace));
     // A path may have blanks before its extension.

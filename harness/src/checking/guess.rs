@@ -2,7 +2,7 @@
 
 use super::{ModelOptions, Request};
 use crate::usage::{usage_error, usage_error_from};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_checkers::ambiguity::names_keys;
 use quorate_checkers::checker::{
     BANK, CAUSAL_REVERSE, Checker, Claims, ECHO, ETCD, EXACTLY_ONCE, FEED, LOG, ORDERS, SET,
@@ -138,9 +138,8 @@ pub(super) fn own_checker(history: &History) -> Option<&'static Checker> {
 /// Checks whether operations say if they changed a set, which can be checked without any read.
 fn reports_changes(history: &History) -> bool {
     let results = history.ops().filter_map(|op| op.output().filter(|it| *it != op.input()));
-    results
-        .map(|result| result.as_list().and_then(<[Value]>::last).unwrap_or(result))
-        .any(|status| matches!(status, Value::Bool(_) | Value::Int(0 | 1)))
+    let mut statuses = results.map(|it| it.as_list().and_then(<[Value]>::last).unwrap_or(it));
+    statuses.any(|status| matches!(status, Value::Bool(_) | Value::Int(0 | 1)))
 }
 
 /// Checks whether each read returns distinct values that may have been written or there at first.
@@ -198,13 +197,11 @@ pub(super) fn for_objects(objects: Vec<ModelKind>) -> Claims {
 
 /// Fails if none of the operations is a transaction.
 pub(super) fn expect_transactions(history: &History) -> Result<()> {
-    if Table::others(history) < history.operations().len() {
-        return Ok(());
-    }
     let why = "the history contains no transactions (operations `txn`), so it cannot be checked \
                for isolation in this way; name its workload (as in --workload bank), record each \
                read or write as a transaction, or check another model";
-    Err(usage_error(why))
+    ensure!(Table::others(history) < history.operations().len(), usage_error(why));
+    Ok(())
 }
 
 /// Returns the names of a history's operations for messages.

@@ -188,9 +188,8 @@ pub(super) fn violates(models: &[String]) -> String {
 }
 
 fn are_adjectives(models: &[String]) -> bool {
-    models
-        .iter()
-        .all(|name| name.ends_with("able") || ["sequential", "causal"].contains(&name.as_str()))
+    let others = ["sequential", "causal"];
+    models.iter().all(|name| name.ends_with("able") || others.contains(&name.as_str()))
 }
 
 /// Suggests how to catch the run's built-in bugs if no check detected them.

@@ -170,10 +170,8 @@ fn stuck_locks(history: &History) -> Option<String> {
 /// although many of them ran beside many changes.
 fn invisible_changes(history: &History) -> Option<String> {
     let read = same_result(history).or_else(|| only_own_changes(history))?;
-    history
-        .ops()
-        .filter(|op| op.outcome == EventType::Ok && is_change(op))
-        .nth(SUCCESSES_MIN - 1)?;
+    let mut changes = history.ops().filter(|op| op.outcome == EventType::Ok && is_change(op));
+    changes.nth(SUCCESSES_MIN - 1)?;
     Some(format!(
         "no change became visible to other operations: all read {read}. Check that the client \
          commits, and that it reads from where it writes"

@@ -233,9 +233,8 @@ fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
     };
     let has_variants =
         !claims.objects.is_empty() || claims.registers.contains(&Model::Linearizable);
-    if args.variant != VariantName::Plain && !has_variants {
-        return Err(usage_error("--variant applies only to checks of linearizability; remove it"));
-    }
+    let why = "--variant applies only to checks of linearizability; remove it";
+    ensure!(args.variant == VariantName::Plain || has_variants, usage_error(why));
     claims.clients = args.clients.or(claims.clients);
     claims.staleness = args.staleness;
     for (name, value) in pairs("--workload-opt", &args.workload_options)? {
@@ -296,11 +295,8 @@ fn options_of(
     } else if verdict.anomalies.first().is_some_and(|it| it.checker == checker::TIMESTAMPS.name) {
         Some("strong-snapshot-isolation")
     } else {
-        claims
-            .objects
-            .first()
-            .map(|it| it.name())
-            .filter(|it| workload.is_none() && looks_other(it))
+        let object = claims.objects.first().map(|it| it.name());
+        object.filter(|it| workload.is_none() && looks_other(it))
     };
     let named = given.models.iter().map(String::as_str).chain(promised.map(|it| it.name()));
     let mut models = named.collect::<Vec<_>>();

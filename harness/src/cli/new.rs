@@ -131,14 +131,11 @@ mod tests {
         let file = TargetFile::parse(FILE, Path::new("new.toml")).unwrap();
         assert!(file.starts_nodes());
         // In the template, a `#` without a following space comments out a key.
-        let all: Vec<&str> = FILE
-            .lines()
-            .map(|line| match line.strip_prefix('#') {
-                Some(key) if key.starts_with(|c: char| c.is_ascii_lowercase() || c == '[') => key,
-                _ => line,
-            })
-            .collect();
-        let file = TargetFile::parse(&all.join("\n"), Path::new("new.toml")).unwrap();
+        let all = FILE.lines().map(|line| match line.strip_prefix('#') {
+            Some(key) if key.starts_with(|c: char| c.is_ascii_lowercase() || c == '[') => key,
+            _ => line,
+        });
+        let file = TargetFile::parse(&crate::text::join(all, "\n"), Path::new("new.toml")).unwrap();
         assert!(file.bootstrap.is_some() && file.commands(1).leader.is_some());
     }
 }

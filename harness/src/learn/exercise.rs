@@ -90,16 +90,15 @@ impl Exercise {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeSet;
 
     #[test]
     fn exercises_are_complete_and_have_unique_names() {
         let all = all().unwrap();
         assert!(all.len() >= 20);
-        let mut names: Vec<&str> = all.iter().map(|exercise| &*exercise.name).collect();
-        names.sort_unstable();
-        names.dedup();
+        let names: BTreeSet<&str> = all.iter().map(|exercise| &*exercise.name).collect();
         assert_eq!(names.len(), all.len(), "two exercises have the same name");
-        let mut right = std::collections::BTreeSet::new();
+        let mut right = BTreeSet::new();
         for exercise in &all {
             assert!(["easy", "medium", "hard"].contains(&&*exercise.level), "{}", exercise.name);
             assert_eq!((exercise.wrong.len(), exercise.hints.len()), (3, 3), "{}", exercise.name);
@@ -107,8 +106,7 @@ mod tests {
         }
         assert_eq!(right.len(), 4, "one letter is never the right answer");
         assert_eq!(find("2").unwrap().unwrap().name, all[1].name);
-        assert!(
-            find("the-old-laeder").unwrap().unwrap_err().to_string().contains("the-old-leader")
-        );
+        let unknown = find("the-old-laeder").unwrap().unwrap_err();
+        assert!(unknown.to_string().contains("the-old-leader"));
     }
 }

@@ -40,10 +40,8 @@ mod tests {
     fn embedded_data_cannot_close_its_script_element() {
         let value = "</script><!--<script>&amp;\u{2028}";
         let markup = json("x", &value).into_string();
-        let inner = markup
-            .strip_prefix("<script id=\"x\" type=\"text/plain\">")
-            .and_then(|rest| rest.strip_suffix("</script>"))
-            .unwrap();
+        let rest = markup.strip_prefix("<script id=\"x\" type=\"text/plain\">").unwrap();
+        let inner = rest.strip_suffix("</script>").unwrap();
         assert!(!inner.contains(['<', '>', '&', '\u{2028}']));
         let packed = STANDARD.decode(inner).unwrap();
         let json = flate2::read::DeflateDecoder::new(&packed[..]);

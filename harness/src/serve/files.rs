@@ -128,19 +128,9 @@ mod tests {
         for inside in ["a/b/plan.json", "a/b", "a/b/", "latest/plan.json"] {
             assert!(root.find(inside).is_some(), "{inside}");
         }
-        for outside in [
-            "",
-            "/",
-            ".",
-            "..",
-            "../secret",
-            "a/../../secret",
-            "a/link",
-            "/etc/passwd",
-            "a//b",
-            "a\\b",
-            "a/b/\0",
-        ] {
+        let escaping = ["..", "../secret", "a/../../secret", "a/link", "/etc/passwd"];
+        let malformed = ["", "/", ".", "a//b", "a\\b", "a/b/\0"];
+        for outside in escaping.into_iter().chain(malformed) {
             assert_eq!(root.find(outside), None, "{outside:?}");
         }
         std::fs::write(results.join("a/b/history.jsonl"), "").unwrap();

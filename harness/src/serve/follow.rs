@@ -253,10 +253,8 @@ mod tests {
 {{"index":3,"time":5000000,"process":1,"ty"#).unwrap();
         let state = follower.advance();
         assert_eq!((state.invoked, state.ok, state.rate), (1, 1, 1));
-        assert_eq!(
-            (state.median_ms, state.faults.as_slice()),
-            (Some(2.0), &["kill".to_owned()][..])
-        );
+        assert_eq!(state.median_ms, Some(2.0));
+        assert_eq!(state.faults, ["kill"]);
         assert!(state.going);
         assert_eq!([(); 4].map(|()| follower.advance().rate), [1, 1, 1, 0], "nothing completes");
         writeln!(history, r#"pe":"invoke","f":"read","value":null}}"#).unwrap();

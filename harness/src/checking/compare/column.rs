@@ -298,10 +298,8 @@ fn with_likely_initial(history: &History, check: &dyn Fn(&History) -> Results) -
             && checking::explains_reads(history, found.values().map(|it| &it.kind))
     };
     let results = |it| with_likely_initial(it, check).unwrap_or_else(|| check(it));
-    likely
-        .iter()
-        .map(|(assumed, _)| results(assumed))
-        .find(|it| outline(it) == certain || explains(it))
+    let mut candidates = likely.iter().map(|(assumed, _)| results(assumed));
+    candidates.find(|it| outline(it) == certain || explains(it))
 }
 
 fn undecide(cells: &mut BTreeMap<Model, Cell>, models: Vec<Model>, why: String) {
