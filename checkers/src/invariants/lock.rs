@@ -176,7 +176,9 @@ fn has_two_names(history: &History) -> bool {
             earlier.extend(old.map(|old| (own, old)));
             earlier.remove(&(own, name));
         } else if op.f().as_str() == "release" {
-            names.remove(&own);
+            if name.is_null() || names.get(&own) == Some(&name) {
+                names.remove(&own);
+            }
             return earlier.contains(&(own, name));
         }
         false

@@ -151,7 +151,10 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
         for element in seen {
             let Some(append) = appends.get(element) else {
                 let text = format!("contains {element}, which was never appended");
-                return wrong("thin-air-read", &[read], &text);
+                let mut anomaly = wrong("thin-air-read", &[read], &text)?;
+                anomaly.evidence.subject =
+                    Some((context.group.key.map_or_default(Into::into), element.into()));
+                return Some(anomaly);
             };
             if outcome(append) == EventType::Fail {
                 let text = format!("contains {element}, but {} failed", describe(append));

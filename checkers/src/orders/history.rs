@@ -160,6 +160,13 @@ impl<'h> Order<'h> {
         self.ops.iter().filter(|op| op.outcome != EventType::Fail && op.f().as_str() == "place")
     }
 
+    /// Checks whether only `place` has shown it, as refused. A service need not store it then.
+    pub(super) fn is_rejected(&self) -> bool {
+        let mut shown = self.seen.iter().filter(|it| it.stage.is_some()).peekable();
+        shown.peek().is_some()
+            && shown.all(|it| it.op.f().as_str() == "place" && it.stage == Some(Stage::Refused))
+    }
+
     /// Returns the invocations that a violation shows.
     pub(super) fn first_ops(&self) -> Vec<OpIndex> {
         self.ops.iter().map(|op| op.invoke.index).take(8).collect()
@@ -350,6 +357,12 @@ impl<'h> OrderHistory<'h> {
         for order in self.orders.values_mut() {
             let end = op.complete.unwrap_or(op.invoke).index;
             order.seen.push(SeenStage { op, end, stage: order.last });
+            // Unless a request may still arrive, it has ended as if the book listed it.
+            if order.is_rejected()
+                && order.places().all(|it| it.output().is_some() && it.precedes(&op))
+            {
+                order.last = Some(Stage::Refused);
+            }
         }
         Ok(())
     }

@@ -12,11 +12,7 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
 
 /// Returns the first violation of one order. The others usually follow from it.
 fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
-    // A service need not store an order that it refuses at once.
-    let is_rejection = |seen: &SeenStage<'_>| {
-        seen.op.f().as_str() == "place" && seen.stage == Some(Stage::Refused)
-    };
-    if order.seen.iter().all(|seen| seen.stage.is_none() || is_rejection(seen)) {
+    if order.is_rejected() {
         return None;
     }
     let mut begun: Vec<&SeenStage<'_>> = order.seen.iter().collect();

@@ -103,7 +103,8 @@ pub fn dependencies(
     let part = |txn: usize| committed.contains(txn as u32);
     order::sessions(&table, part).for_each(|(a, b)| edges.push(a, b, DependencyKind::Process));
     let direct = edges.direct(table.len(), DEPENDENCIES_MAX).ok_or(NoDependencies::TooMany)?;
-    let in_time = Intervals::of(&table, |txn| real_time && part(txn)).precedence();
+    let in_time = Intervals::of(&table, |txn| real_time && part(txn)).precedence(DEPENDENCIES_MAX);
+    let in_time = in_time.ok_or(NoDependencies::TooMany)?;
     let in_time = in_time.into_iter().map(|(from, to)| (from, to, DependencyKind::Realtime, None));
     let node = |txn: u32| {
         let operation = table.txns()[txn as usize].invoke.and_then(|at| history.op_at(at))?;

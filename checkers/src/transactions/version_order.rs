@@ -31,7 +31,7 @@ use super::weak::Conclusion;
 use crate::models::Model;
 use facts::order_of_time;
 use rule::{Interpretations, Rule, rules};
-use search::search;
+use search::{ARCS_MAX, search};
 use std::cell::OnceCell;
 
 /// Decides whether models hold, based on what the reads of a history leave open.
@@ -51,14 +51,17 @@ impl VersionOrderSearch<'_> {
     /// yes, and violate the weaker one for a no.
     pub(super) fn holds(&self, model: Model, steps: u64) -> Option<Conclusion> {
         let Interpretations { strong, weak, doubt } = rules(model)?;
-        let time = order_of_time(self.table, strong.kept);
+        let gave_up = || Conclusion::unknown(format!("The search for a {model} order gave up."));
+        let Some(time) = order_of_time(self.table, strong.kept, steps.min(ARCS_MAX) as usize)
+        else {
+            return Some(gave_up());
+        };
         let facts = if strong.is_serial() {
             self.facts
         } else {
             self.snapshots.get_or_init(|| self.facts.with_snapshots(self.table))
         };
         let search_order = |rule: Rule| search(facts, &time, rule, steps, self.stop);
-        let gave_up = || Conclusion::unknown(format!("The search for a {model} order gave up."));
         let no = |proof: &[_]| Conclusion::of(vec![explain::impossible(self.table, model, proof)]);
         let inserts = self.facts.inserted_over
             || self.facts.observations.iter().any(|it| it.kind == ObservationKind::Insert);

@@ -383,7 +383,7 @@ pub(super) fn readings_for<'a>(
     let mut all = readings(history, claims);
     // Unsupported operations hide the type of the objects, and so what they held at first.
     let has_items = || history.ops().any(|op| op.output().and_then(Value::as_items).is_some());
-    if !objects.is_empty() && linearizable::guess(history).is_empty()
+    if !objects.is_empty() && !linearizable::guess(history).iter().any(|it| objects.contains(it))
         || objects.contains(&ModelKind::Counter) && has_items()
     {
         let blamed = anomalies.flat_map(|anomaly| history.ops_at(&anomaly.ops));

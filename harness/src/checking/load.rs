@@ -209,11 +209,14 @@ fn jepsen_history(folder: &Path) -> Option<PathBuf> {
 /// etcd's robustness tests. Returns `None` if it has neither.
 fn read_folder(folder: &Path) -> Result<Option<ParsedHistory>> {
     // Without one of the files, the others would show anomalies, or hide them.
-    let packed = etcd_files::<u64>(folder)?.into_iter().map(|it| it.1.with_added_extension("gz"));
-    let mut packed =
-        packed.chain(numbered::<u64>(folder, "T", ".log.gz")?.into_iter().map(|it| it.1));
-    if let Some(file) = packed.find(|it| it.exists() && !it.with_extension("").exists()) {
-        return Err(usage_error(format!("{}: unpack it first with gunzip", file.display())));
+    for extension in ["bz2", "gz", "xz", "zst"] {
+        let logs = numbered::<u64>(folder, "T", &format!(".log.{extension}"))?.into_iter();
+        let reports =
+            etcd_files::<u64>(folder)?.into_iter().map(|it| it.1.with_added_extension(extension));
+        let mut packed = logs.map(|it| it.1).chain(reports);
+        if let Some(file) = packed.find(|it| it.exists() && !it.with_extension("").exists()) {
+            return Err(usage_error(format!("{}: unpack it first", file.display())));
+        }
     }
     let logs = numbered(folder, "T", ".log")?;
     if !logs.is_empty() {

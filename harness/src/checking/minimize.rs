@@ -5,7 +5,8 @@ use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
 use quorate_checkers::ambiguity::{accesses, change_of_other_keys, misnamed_field};
 use quorate_checkers::checker::{
-    self, BANK, COUNTER, Case, Claims, FEED, LOG, MONOTONIC, ORDERS, STATS, TIMESTAMPS, WATCH,
+    self, BANK, COUNTER, Case, Claims, FEED, LOG, MONOTONIC, ORDERS, SESSION, STATS, TIMESTAMPS,
+    WATCH,
 };
 use quorate_checkers::history::{ASKS, EventType, EventView, History, OpIndex, OpView};
 use quorate_checkers::linearizable::{self, ModelKind};
@@ -282,7 +283,8 @@ fn totals(verdict: &Verdict) -> impl Iterator<Item = (&String, &Json)> {
 /// excerpt, any read may have found an earlier value.
 fn despite_first_reads(whole: Whole<'_>) -> Option<History> {
     let Whole { history, request, verdict, stop } = whole;
-    let applies = !request.starts_empty && has_only_models(&request.claims);
+    let applies = !request.starts_empty
+        && (has_only_models(&request.claims) || request.claims.guarantees.contains(&&SESSION));
     let marked = applies.then(|| linearizable::original(history))?;
     let before = |it: &History| {
         it.with_earlier_writes().map(|it| it.0).or_else(|| it.with_earlier_attempts())

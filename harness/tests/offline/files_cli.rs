@@ -735,7 +735,7 @@ fn a_minimal_history_has_the_explanation_of_the_whole() {
 
 #[test]
 fn a_compressed_file_of_a_folder_is_not_skipped() {
-    for packed in ["T1.log.gz", "client-1/watch.json.gz"] {
+    for packed in ["T1.log.gz", "client-1/watch.json.xz"] {
         let folder = tempfile::tempdir().unwrap();
         fs::create_dir(folder.path().join("client-1")).unwrap();
         fs::write(folder.path().join(packed), "").unwrap();

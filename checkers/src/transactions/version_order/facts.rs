@@ -287,14 +287,16 @@ impl VersionFacts {
 }
 
 /// Returns the dependencies by the order of sessions or by real time, without those that others
-/// imply.
-pub(super) fn order_of_time(table: &Table, kept: Level) -> Vec<Arc> {
+/// imply. Returns `None` if real time has more than `max`.
+pub(super) fn order_of_time(table: &Table, kept: Level, max: usize) -> Option<Vec<Arc>> {
     let counts = |txn: usize| table.txns()[txn].outcome != Outcome::Fail;
     let (pairs, kind) = match kept {
-        Level::Plain => return Vec::new(),
+        Level::Plain => return Some(Vec::new()),
         Level::Process => (order::sessions(table, counts).collect(), DependencyKind::Process),
-        Level::Realtime => (Intervals::of(table, counts).precedence(), DependencyKind::Realtime),
+        Level::Realtime => {
+            (Intervals::of(table, counts).precedence(max)?, DependencyKind::Realtime)
+        }
     };
     let arc = |(from, to)| Arc { from, to, kind, key: 0, observation: NO_WRITER };
-    pairs.into_iter().map(arc).collect()
+    Some(pairs.into_iter().map(arc).collect())
 }

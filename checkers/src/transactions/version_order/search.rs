@@ -17,7 +17,7 @@ use crate::transactions::solver::{Clause, Literal, Proposal, Solution, Solver, T
 use crate::transactions::stop::Stop;
 
 /// The maximum number of dependencies, which take more than a gigabyte.
-const ARCS_MAX: u64 = 60_000_000;
+pub(super) const ARCS_MAX: u64 = 60_000_000;
 /// The least reach of a key with reversed versions. With less, cycles are longer and teach less.
 const REACH_MIN: u32 = 16;
 

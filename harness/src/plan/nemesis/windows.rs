@@ -126,6 +126,7 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
         let nodes = if event.value().is_null() { first.value() } else { event.value() };
         match fault_event(event.f()) {
             FaultEvent::Begins(kind) if outcome != "skipped" => {
+                open.forget(&kind, nodes);
                 open.0.push((windows.len(), named(nodes)));
                 windows.push(Window {
                     hue: hue(&kind),
@@ -142,6 +143,7 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
             FaultEvent::Ends(kind) if outcome != "indeterminate" => {
                 let ends = |other: &str| other == kind || is_run && ends_too(&kind, other);
                 open.end(&mut windows, ends, if is_run { &Value::Null } else { nodes }, event);
+                open.forget(&kind, nodes);
             }
             _ => {}
         }
@@ -158,6 +160,13 @@ impl Open {
     fn nodes(&self, all: &[Window], kinds: impl Fn(&str) -> bool) -> Option<BTreeSet<String>> {
         let own = self.0.iter().filter(|it| kinds(&all[it.0].kind));
         own.map(|it| it.1.clone()).reduce(|one, other| &one | &other)
+    }
+
+    /// Takes nodes out of all windows if an action stops or starts them. A node that was killed
+    /// during its pause, for example, is not resumed.
+    fn forget(&mut self, kind: &str, nodes: &Value) {
+        let nodes = inactivity(kind).map_or_default(|_| named(nodes));
+        self.0.iter_mut().for_each(|(_, left)| left.retain(|it| !nodes.contains(it)));
     }
 
     /// Ends the windows of some kinds. If they have all the `nodes`, it ends them only for these.
@@ -180,11 +189,14 @@ impl Open {
     }
 }
 
-/// Returns the nodes that a value lists. A word without digits may be a choice or a status.
+/// Returns the nodes that a value lists, or has as keys. A word without digits may be a choice or a
+/// status, and a number beside a text may be a duration.
 fn named(value: &Value) -> BTreeSet<String> {
-    let items = value.as_items().unwrap_or(std::slice::from_ref(value)).iter();
-    let names = items.filter(|it| it.as_str().is_some() || it.is_number()).map(text::plain);
-    names.filter(|it| it.contains(char::is_numeric)).collect()
+    let keys = value.as_map().unwrap_or_default().iter().map(|it| &it.0);
+    let items = value.as_items().unwrap_or(std::slice::from_ref(value));
+    let is_name = |it: &&Value| it.as_str().is_some() || items.iter().all(Value::is_number);
+    let names = items.iter().chain(keys).filter(is_name).map(text::plain);
+    names.filter(|it| it.contains(char::is_numeric) && !it.contains(' ')).collect()
 }
 
 /// Returns the faults of a tool that records no outcomes. Like Jepsen, it may record each action
@@ -356,6 +368,9 @@ mod tests {
         let events = [("kill", "1"), ("kill", "2"), ("start", "1")];
         let all = windows(&history(&events.map(|(f, node)| (f, "installed", node))));
         assert!(all[0].end < all[1].end);
+        let events = [("pause", "[1,2]"), ("kill", "1"), ("resume", "2")];
+        let all = windows(&history(&events.map(|(f, node)| (f, "installed", node))));
+        assert!(all[0].end < all[1].end, "the kill has ended the pause of its node");
     }
 
     #[test]
@@ -391,6 +406,10 @@ mod tests {
             ["kill 0-2", "kill 1-3", "kill 4-4"]
         );
         assert_eq!(spans("kill:[1,2] start:1 start:3 kill:1"), ["kill 0-2", "kill 3-3"]);
+        assert_eq!(spans(r#"pause:["n1",500] resume:"n1" stop-db"#), ["pause 0-1"]);
+        let twice =
+            r#"kill:["n1","n2"] start:"n1" start:{"n1":1} start:"n2" start:{"n2":1} stop-db"#;
+        assert_eq!(spans(twice), ["kill 0-4"]);
         std::assert_matches!(spans("stop-db start-db stop-db start-db start")[..], []);
     }
 

@@ -38,8 +38,8 @@ pub(crate) async fn signal_command(
 async fn resume(root: Pid) -> Result<(), Errno> {
     let mut all = generations(root);
     send(&all.pop().unwrap_or_default(), Signal::SIGCONT)?;
-    let until = Instant::now() + TURN_MAX;
     while let Some(mut parents) = all.pop() {
+        let until = Instant::now() + TURN_MAX;
         send(&parents, Signal::SIGCONT)?;
         while !parents.is_empty() && Instant::now() < until {
             tokio::time::sleep(Duration::from_millis(1)).await;
