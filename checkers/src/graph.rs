@@ -78,13 +78,8 @@ impl<A> Graph<A> {
 /// there can be cycles, and at least one of them remains.
 ///
 /// The targets of an interval are taken by their start, until one starts after the end of a
-/// target already taken. O(n log n + edges).
-pub(crate) fn precedence(intervals: &[(u32, u32)]) -> Vec<(u32, u32)> {
-    precedence_within(intervals, usize::MAX).unwrap_or_default()
-}
-
-/// Like [`precedence`], but returns `None` if there are more than `max` edges.
-pub(crate) fn precedence_within(intervals: &[(u32, u32)], max: usize) -> Option<Vec<(u32, u32)>> {
+/// target already taken. O(n log n + edges). Returns `None` if there are more than `max` edges.
+pub(crate) fn precedence(intervals: &[(u32, u32)], max: usize) -> Option<Vec<(u32, u32)>> {
     let begin = |at: u32| intervals[at as usize].1;
     let mut by_begin: Vec<u32> = (0..intervals.len() as u32).collect();
     by_begin.sort_by_key(|at| begin(*at));
@@ -142,9 +137,9 @@ mod tests {
                 .flat_map(|a| (0..count).map(move |b| (a, b)))
                 .filter(|(a, b)| a != b && intervals[*a as usize].0 < intervals[*b as usize].1)
                 .collect();
-            let few = Graph::new(count as usize, &precedence(&intervals));
-            let edges = precedence(&intervals).len();
-            assert!(edges == 0 || precedence_within(&intervals, edges - 1).is_none());
+            let edges = precedence(&intervals, all.len()).unwrap();
+            assert!(edges.is_empty() || precedence(&intervals, edges.len() - 1).is_none());
+            let few = Graph::new(count as usize, &edges);
             let found = components(&few);
             let whole = components(&Graph::new(count as usize, &all));
             let is_cyclic = whole.count < count as usize;

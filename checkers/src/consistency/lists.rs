@@ -216,7 +216,10 @@ fn elements<'a>(
         for element in elements {
             let Some(all) = appends.get(&(op.key(), element)) else {
                 let text = format!("contains {element}, which no append can have added");
-                return Err(wrong("thin-air-read", text));
+                let mut anomaly = wrong("thin-air-read", text);
+                anomaly.evidence.subject =
+                    Some((op.key().map_or_default(Into::into), element.into()));
+                return Err(anomaly);
             };
             let count = *seen.entry(all[0].position).and_modify(|it| *it += 1).or_insert(1);
             let append = match all.get(count - 1) {

@@ -128,7 +128,8 @@ impl<'a> Scanner<'a> {
     fn symbol(&mut self) -> Result<Value, EdnError> {
         let begin = self.at;
         Ok(match self.token() {
-            "nil" => Value::Null,
+            // Programs in other languages print `null`, and nobody means a symbol by it.
+            "nil" | "null" => Value::Null,
             "true" => Value::Bool(true),
             "false" => Value::Bool(false),
             token if is_symbol(token) => Value::Symbol(self.names.get(token)),
@@ -274,7 +275,10 @@ pub(crate) fn is_name(text: &str) -> bool {
 pub(crate) fn is_symbol(text: &str) -> bool {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let number = unsigned.starts_with(|c: char| c.is_ascii_digit());
-    is_name(text) && !number && !text.starts_with('\'') && !matches!(text, "nil" | "true" | "false")
+    is_name(text)
+        && !number
+        && !text.starts_with('\'')
+        && !matches!(text, "nil" | "null" | "true" | "false")
 }
 
 #[cfg(test)]

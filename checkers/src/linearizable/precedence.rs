@@ -16,6 +16,7 @@ use super::register::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, Zone};
 use super::variant::Deadlines;
 use crate::graph::{self, Graph};
 use crate::history::{KeyGroup, OpIndex};
+use crate::transactions::DEPENDENCIES_MAX;
 use crate::value::Value;
 use petgraph::visit::IntoNeighbors;
 
@@ -95,6 +96,9 @@ pub enum NoPrecedence {
     /// This event invoked a compare-and-set.
     #[error("the operation cas at index {0} is neither a read nor a write of a register")]
     Other(OpIndex),
+    /// There are more than [`DEPENDENCIES_MAX`] edges.
+    #[error("the graph has more than {DEPENDENCIES_MAX} edges")]
+    TooMany,
     /// An operation is malformed.
     #[error("{0}")]
     Malformed(Unknown),
@@ -168,7 +172,8 @@ impl Precedence {
             let ended = position(zones[from as usize].ends);
             Some((from, PrecedenceEdge { to, ended, began: position(zones[to as usize].begins)? }))
         };
-        let edges: Vec<_> = graph::precedence(&intervals).into_iter().filter_map(edge).collect();
+        let edges = graph::precedence(&intervals, DEPENDENCIES_MAX).ok_or(NoPrecedence::TooMany)?;
+        let edges: Vec<_> = edges.into_iter().filter_map(edge).collect();
         Ok(Precedence { graph: Graph::new(chains.len(), &edges), chains, early })
     }
 

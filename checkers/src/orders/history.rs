@@ -359,7 +359,9 @@ impl<'h> OrderHistory<'h> {
             order.seen.push(SeenStage { op, end, stage: order.last });
             // Unless a request may still arrive, it has ended as if the book listed it.
             if order.is_rejected()
-                && order.places().all(|it| it.output().is_some() && it.precedes(&op))
+                && order
+                    .places()
+                    .all(|it| it.output().is_some_and(|it| !it.is_null()) && it.precedes(&op))
             {
                 order.last = Some(Stage::Refused);
             }

@@ -50,8 +50,8 @@ pub enum NoDependencies {
     TooMany,
 }
 
-/// The maximum number of data dependencies. There can be one for each pair of transactions, if
-/// many transactions read versions that many others replaced.
+/// The maximum number of dependencies by data, and by real time. There can be one for each pair of
+/// transactions, if many of them read versions that many others replaced.
 pub const DEPENDENCIES_MAX: usize = 10_000_000;
 
 /// Returns the dependencies between the transactions of a history. Nodes are operations, numbered

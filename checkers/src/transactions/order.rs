@@ -39,7 +39,7 @@ impl Intervals {
     /// Returns the pairs in which one ended before the other began, without implied ones, unless
     /// there are more than `max`.
     pub(super) fn precedence(self, max: usize) -> Option<Vec<(u32, u32)>> {
-        crate::graph::precedence_within(&Vec::from_iter(self.end.into_iter().zip(self.begin)), max)
+        crate::graph::precedence(&Vec::from_iter(self.end.into_iter().zip(self.begin)), max)
     }
 
     /// Returns whether `a` ended before `b` began.

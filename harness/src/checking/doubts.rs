@@ -382,9 +382,11 @@ pub(super) fn readings_for<'a>(
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let mut all = readings(history, claims);
     // Unsupported operations hide the type of the objects, and so what they held at first.
-    let has_items = || history.ops().any(|op| op.output().and_then(Value::as_items).is_some());
+    let is_no_count = |op: OpView<'_>| {
+        !matches!(op.verb(), "add" | "read") || op.output().and_then(Value::as_items).is_some()
+    };
     if !objects.is_empty() && !linearizable::guess(history).iter().any(|it| objects.contains(it))
-        || objects.contains(&ModelKind::Counter) && has_items()
+        || objects.contains(&ModelKind::Counter) && history.ops().any(is_no_count)
     {
         let blamed = anomalies.flat_map(|anomaly| history.ops_at(&anomaly.ops));
         let keys: BTreeSet<_> = blamed.map(|op| op.key()).collect();

@@ -208,7 +208,10 @@ fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
         let is_add = |op: &OpView<'_>| op.verb() == "add" && keys.contains(&op.key());
         return part.ops().filter(is_add).count() == history.ops().filter(is_add).count();
     }
-    claims.registers.is_empty() && claims.isolation.is_empty() && claims.transactions.is_none()
+    claims.registers.is_empty()
+        && claims.isolation.is_empty()
+        && claims.transactions.is_none()
+        && !claims.guarantees.contains(&&SESSION)
         || writers(part, part) == writers(history, part)
 }
 

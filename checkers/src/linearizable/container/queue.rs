@@ -8,11 +8,11 @@
 //! have the same pattern.)
 //!
 //! Peeks show that an item was the next one at several moments. Then longer cycles are possible,
-//! and are found in the graph of both relations.
+//! and are found in the graph of both relations, in O(n log n).
 
 use super::calls::ContainerCalls;
 use super::lifetimes::{Contradiction, Lifetime, Lifetimes, NONE};
-use crate::graph::{Graph, components, precedence};
+use crate::graph::{Graph, components};
 
 /// Checks the order of items.
 pub(super) fn order(
@@ -47,11 +47,21 @@ pub(super) fn order(
 
 /// Returns two items of a cycle, if there is one.
 fn cycle(all: &[Lifetime]) -> Option<Contradiction> {
-    let adds: Vec<_> = all.iter().map(|life| (life.add_before, life.add_after)).collect();
-    let nexts: Vec<_> = all.iter().map(|life| (life.next_before, life.take_after)).collect();
-    let edges = [precedence(&adds), precedence(&nexts)].concat();
-    let components = components(&Graph::new(all.len(), &edges));
-    let members = components.members();
-    let cycle = members.groups().find(|members| members.len() > 1)?;
+    let relations: [fn(&Lifetime) -> (u32, u32); 2] =
+        [|it| (it.add_before, it.add_after), |it| (it.next_before, it.take_after)];
+    let (count, mut edges) = (all.len() as u32, Vec::new());
+    // An item precedes all that begin after its end. So that the edges stay few, it leads to a
+    // joint, which leads to the first of them and to the next joint.
+    for (times, joints) in relations.into_iter().zip([count, 2 * count + 1]) {
+        let mut begins: Vec<_> = all.iter().zip(0..).map(|(it, at)| (times(it).1, at)).collect();
+        begins.sort_unstable();
+        for (joint, &(_, item)) in (joints..).zip(&begins) {
+            let first = begins.partition_point(|it| it.0 <= times(&all[item as usize]).0) as u32;
+            edges.extend([(item, joints + first), (joint, item), (joint, joint + 1)]);
+        }
+    }
+    let members = components(&Graph::new(3 * all.len() + 2, &edges)).members();
+    // Members are in ascending order, so the items come before the joints.
+    let cycle = members.groups().find(|it| it.get(1).is_some_and(|second| *second < count))?;
     Some(Contradiction::Cycle(all[cycle[0] as usize], all[cycle[1] as usize]))
 }

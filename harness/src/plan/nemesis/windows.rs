@@ -126,8 +126,7 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
         let nodes = if event.value().is_null() { first.value() } else { event.value() };
         match fault_event(event.f()) {
             FaultEvent::Begins(kind) if outcome != "skipped" => {
-                open.forget(&kind, nodes);
-                open.0.push((windows.len(), named(nodes)));
+                open.push(&windows, &kind, nodes);
                 windows.push(Window {
                     hue: hue(&kind),
                     label: affected_nodes(nodes),
@@ -142,8 +141,12 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
             // paused node.
             FaultEvent::Ends(kind) if outcome != "indeterminate" => {
                 let ends = |other: &str| other == kind || is_run && ends_too(&kind, other);
-                open.end(&mut windows, ends, if is_run { &Value::Null } else { nodes }, event);
-                open.forget(&kind, nodes);
+                open.end(
+                    &mut windows,
+                    ends,
+                    if is_run { &Value::Null } else { nodes },
+                    event.time().0,
+                );
             }
             _ => {}
         }
@@ -151,39 +154,37 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
     windows
 }
 
-/// The positions of the windows that have not ended, each with the nodes that it still affects.
+/// The windows that have not ended: their positions, their nodes, and those still affected.
 #[derive(Default)]
-struct Open(Vec<(usize, BTreeSet<String>)>);
+struct Open(Vec<(usize, BTreeSet<String>, BTreeSet<String>)>);
 
 impl Open {
-    /// Returns the nodes of the windows of some kinds, if there are any such windows.
-    fn nodes(&self, all: &[Window], kinds: impl Fn(&str) -> bool) -> Option<BTreeSet<String>> {
-        let own = self.0.iter().filter(|it| kinds(&all[it.0].kind));
-        own.map(|it| it.1.clone()).reduce(|one, other| &one | &other)
+    /// Opens the window that will follow `all`. Nobody needs to resume the nodes that it kills.
+    fn push(&mut self, all: &[Window], kind: &str, nodes: &Value) {
+        let (nodes, kills) = (named(nodes), inactivity(kind).is_some_and(|it| !it.stays_alive));
+        for (.., left) in self.0.iter_mut().filter(|it| all[it.0].kind == FaultKind::Pause.name()) {
+            left.retain(|it| !(kills && nodes.contains(it)));
+        }
+        self.0.push((all.len(), nodes.clone(), nodes));
     }
 
-    /// Takes nodes out of all windows if an action stops or starts them. A node that was killed
-    /// during its pause, for example, is not resumed.
-    fn forget(&mut self, kind: &str, nodes: &Value) {
-        let nodes = inactivity(kind).map_or_default(|_| named(nodes));
-        self.0.iter_mut().for_each(|(_, left)| left.retain(|it| !nodes.contains(it)));
+    /// Checks whether a fault begins at a node that no fault of its kind affects yet.
+    fn is_new(&self, all: &[Window], kind: &str, nodes: &Value) -> bool {
+        let own = self.0.iter().filter(|it| all[it.0].kind == kind).map(|it| it.2.clone());
+        own.reduce(|one, other| &one | &other).is_none_or(|it| !named(nodes).is_subset(&it))
     }
 
     /// Ends the windows of some kinds. If they have all the `nodes`, it ends them only for these.
-    fn end(
-        &mut self,
-        all: &mut [Window],
-        kinds: impl Fn(&str) -> bool,
-        nodes: &Value,
-        by: EventView<'_>,
-    ) {
-        let (nodes, affected) = (named(nodes), self.nodes(all, &kinds).unwrap_or_default());
-        let is_partial = !nodes.is_empty() && nodes.is_subset(&affected);
-        self.0.retain_mut(|(at, left)| {
-            let is_meant = kinds(&all[*at].kind);
+    fn end(&mut self, all: &mut [Window], kinds: impl Fn(&str) -> bool, nodes: &Value, at: u64) {
+        let own = self.0.iter().filter(|it| kinds(&all[it.0].kind));
+        let (nodes, known) = (named(nodes), own.flat_map(|it| it.1.clone()).collect());
+        let is_partial = !nodes.is_empty() && nodes.is_subset(&known);
+        self.0.retain_mut(|(position, _, left)| {
+            let window = &mut all[*position];
+            let is_meant = kinds(&window.kind);
             left.retain(|it| !is_meant || is_partial && !nodes.contains(it));
             let has_ended = is_meant && left.is_empty();
-            all[*at].end = if has_ended { by.time().0 } else { all[*at].end };
+            window.end = if has_ended { at } else { window.end };
             !has_ended
         });
     }
@@ -192,7 +193,9 @@ impl Open {
 /// Returns the nodes that a value lists, or has as keys. A word without digits may be a choice or a
 /// status, and a number beside a text may be a duration.
 fn named(value: &Value) -> BTreeSet<String> {
-    let keys = value.as_map().unwrap_or_default().iter().map(|it| &it.0);
+    // A map of lists is a partition, which ends as a whole.
+    let keys = value.as_map().unwrap_or_default().iter();
+    let keys = keys.filter(|it| it.1.as_items().is_none()).map(|it| &it.0);
     let items = value.as_items().unwrap_or(std::slice::from_ref(value));
     let is_name = |it: &&Value| it.as_str().is_some() || items.iter().all(Value::is_number);
     let names = items.iter().chain(keys).filter(is_name).map(text::plain);
@@ -232,17 +235,14 @@ fn without_outcomes(history: &History) -> Vec<Window> {
             _ => fault_event(f),
         };
         let nodes = if first.value().is_null() { done.value() } else { first.value() };
-        let is_new = |kind: &str| {
-            open.nodes(&windows, |it| it == kind).is_none_or(|it| !named(nodes).is_subset(&it))
-        };
         match role {
-            FaultEvent::Begins(kind) if is_new(&kind) => {
-                open.0.push((windows.len(), named(nodes)));
+            FaultEvent::Begins(kind) if open.is_new(&windows, &kind, nodes) => {
+                open.push(&windows, &kind, nodes);
                 let (begin, end, event) = (first.time().0, end_of(history), first.index.0);
                 let (hue, label) = (hue(&kind), affected_nodes(nodes));
                 windows.push(Window { kind, hue, begin, end, label, certain: false, event });
             }
-            FaultEvent::Ends(kind) => open.end(&mut windows, |it| it == kind, nodes, *done),
+            FaultEvent::Ends(kind) => open.end(&mut windows, |it| it == kind, nodes, done.time().0),
             _ => {}
         }
     }
@@ -371,6 +371,9 @@ mod tests {
         let events = [("pause", "[1,2]"), ("kill", "1"), ("resume", "2")];
         let all = windows(&history(&events.map(|(f, node)| (f, "installed", node))));
         assert!(all[0].end < all[1].end, "the kill has ended the pause of its node");
+        let events = [("pause", "[1,2]"), ("kill", "1"), ("resume", "1")];
+        let all = windows(&history(&events.map(|(f, node)| (f, "installed", node))));
+        assert_eq!(all[0].end, all[1].end, "the other node is still paused");
     }
 
     #[test]
