@@ -118,6 +118,10 @@ impl<'a> Scanner<'a> {
         let begin = self.at;
         self.at += 1;
         let token = self.token();
+        if self.text[..begin].ends_with('"') && Value::from_json(token).is_some() {
+            let problem = "this looks like JSON; in EDN, no colon follows a key".into();
+            return Err(EdnError { at: begin, problem });
+        }
         // Clojure also prints `:a/b/c` and `:rabbit@n1`, which are no EDN.
         if !is_name(token) && !token.split(['/', '@']).all(is_name) {
             return Err(EdnError { at: begin, problem: format!("`:{token}` is not a keyword") });

@@ -202,7 +202,8 @@ fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResul
     }
     let mut error = Scanner::new(rest);
     let error = match (error.next(), error.peek()) {
-        (Ok(error), Ok(None)) => error,
+        // Java prints `null` for an exception without a message.
+        (Ok(error), Ok(None)) if rest != "null" => error,
         _ => Some(Value::str(rest)),
     };
     Ok((Draft { process: Some(process), value, error, ..Draft::new(at, kind, f) }, scanner.at()))

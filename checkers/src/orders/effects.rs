@@ -43,12 +43,14 @@ pub(super) fn undated(facts: &OrderHistory<'_>) -> Option<String> {
 
 /// Returns whether each step of an order that took effect was undone.
 pub(super) fn is_undone(facts: &OrderHistory<'_>, order: &Order<'_>) -> bool {
-    unbalanced(&counts(facts, order)).is_none()
+    unbalanced(order, &counts(facts, order)).is_none()
 }
 
-/// Returns a step or a compensation that took effect more often than its counterpart.
-fn unbalanced(counts: &BTreeMap<&str, usize>) -> Option<&'static str> {
-    let (step, undo, _) = COMPENSATIONS.iter().find(|it| counts.get(it.0) != counts.get(it.1))?;
+/// Returns a step or a compensation that took effect more often than its counterpart. An amount of
+/// 0 needs no compensation.
+fn unbalanced(order: &Order<'_>, counts: &BTreeMap<&str, usize>) -> Option<&'static str> {
+    let mut costly = COMPENSATIONS.iter().filter(|it| order.amount(it.0) != Some(0));
+    let (step, undo, _) = costly.find(|it| counts.get(it.0) != counts.get(it.1))?;
     Some(if counts.get(step) > counts.get(undo) { step } else { undo })
 }
 
@@ -107,7 +109,8 @@ fn partial(
         {
             return None;
         }
-        let step = unbalanced(counts).or(FINAL_STEPS.into_iter().find(|it| count(it) > 0))?;
+        let step =
+            unbalanced(order, counts).or(FINAL_STEPS.into_iter().find(|it| count(it) > 0))?;
         let what = format!("was {}, but there is no such order", done(step));
         return Some(violation("orphan-effect", id, order, &what));
     }

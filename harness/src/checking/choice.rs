@@ -198,9 +198,9 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
     }
     if let Some(object) = named_object(history, &requested.models)? {
         // A set that is read as a whole is called a set, too.
-        let is_read = object == ModelKind::Set
-            && (linearizable::guess(history).contains(&ModelKind::GrowOnlySet)
-                || history.ops().all(|op| op.verb() == "read"));
+        let has = |verbs: &[&str]| history.ops().any(|op| verbs.contains(&op.verb()));
+        let is_read =
+            object == ModelKind::Set && has(&["read"]) && !has(&["contains", "delete", "remove"]);
         let object = if is_read { ModelKind::GrowOnlySet } else { object };
         return Ok(for_objects(vec![object]).into());
     }

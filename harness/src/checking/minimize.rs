@@ -113,6 +113,7 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
     let needs_identity = |it: &&Anomaly| {
         is_of_workload(it)
             || matches!(it.kind.as_str(), "garbage-read" | "unavailable-after-heal")
+            || it.kind == "thin-air-read" && it.evidence.subject.is_some()
             || it.checker == TIMESTAMPS.name
     };
     // A bank without a transfer would be taken for a register when the part is checked again.
@@ -262,12 +263,20 @@ fn check_part(mut part: History, whole: Whole<'_>) -> (History, Verdict) {
 
 /// Returns the history without the refusals and the order that its reader has only assumed.
 /// Otherwise it may shrink to a violation that is due to these assumptions. The same holds for the
-/// keys whose violations a change of several keys may explain.
+/// keys whose violations a change of several keys may explain, or that are in doubt while
+/// those of other keys are certain.
 fn certain_reading(history: &History, verdict: &Verdict) -> History {
     let unrefused = history.without_assumed_refusals();
     let mut marked = linearizable::original(unrefused.as_ref().unwrap_or(history));
     let change = change_of_other_keys(history);
-    let excused = verdict.anomalies.iter().filter(|it| it.evidence.doubted && change(it).is_some());
+    let is_outdone = |anomaly: &Anomaly| {
+        let mut certain = verdict.anomalies.iter().filter(|it| !it.evidence.doubted).peekable();
+        certain.peek().is_some() && certain.all(|it| it.evidence.key != anomaly.evidence.key)
+    };
+    let excused = verdict
+        .anomalies
+        .iter()
+        .filter(|it| it.evidence.doubted && (change(it).is_some() || is_outdone(it)));
     let keys: BTreeSet<_> =
         excused.flat_map(|it| history.ops_at(&it.ops)).map(|op| op.key()).collect();
     if !keys.is_empty() {

@@ -3,12 +3,12 @@
 
 use crate::text::{self, plain};
 use crate::usage::{usage_error, usage_error_from};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_checkers::graph::{Arc, Graph, components};
 use quorate_checkers::history::{EventType, History, OpView};
-use quorate_checkers::linearizable::{Deadlines, NoOrder, Precedence};
+use quorate_checkers::linearizable::{Deadlines, NoOrder, NoPrecedence, Precedence};
 use quorate_checkers::transactions::{
-    Dependency, DependencyKind, KeyRules, dependencies, is_transactional,
+    DEPENDENCIES_MAX, Dependency, DependencyKind, KeyRules, dependencies, is_transactional,
 };
 use quorate_checkers::verdict::{Valid, Verdict};
 use std::fmt::Write;
@@ -37,12 +37,17 @@ pub fn of_history(
         let anomaly = verdict.anomalies.first().map_or("", |it| it.kind.as_str());
         out += &transactions(history, &graph, anomaly, red);
     } else {
-        let partition = history.by_key();
+        let (partition, mut edges) = (history.by_key(), 0);
         for (number, group) in partition.groups().enumerate() {
             let precedence = Precedence::of(&group, deadlines).map_err(|error| {
                 let key = group.key.map_or_default(|key| format!("key {key}: "));
-                usage_error(format!("{UNSUPPORTED}; {key}{error}"))
+                match error {
+                    NoPrecedence::TooMany => usage_error_from(error),
+                    _ => usage_error(format!("{UNSUPPORTED}; {key}{error}")),
+                }
             })?;
+            edges += precedence.graph.all_arcs().len();
+            ensure!(edges <= DEPENDENCIES_MAX, usage_error_from(NoPrecedence::TooMany));
             if let Some(key) = group.key {
                 let title = quoted(&[format!("key {key}")]);
                 let _ = writeln!(out, "  subgraph cluster_{number} {{\n  label={title};");

@@ -126,8 +126,7 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
         let nodes = if event.value().is_null() { first.value() } else { event.value() };
         match fault_event(event.f()) {
             FaultEvent::Begins(kind) if outcome != "skipped" => {
-                open.push(&windows, &kind, nodes);
-                windows.push(Window {
+                let window = Window {
                     hue: hue(&kind),
                     label: affected_nodes(nodes),
                     kind,
@@ -135,55 +134,74 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
                     end: last,
                     certain: outcome == "installed",
                     event: first.index.0,
-                });
+                };
+                open.push(&mut windows, window, if is_run { &Value::Null } else { nodes });
             }
+            FaultEvent::Ends(_) if outcome == "indeterminate" => {}
             // Healing is skipped if another action has ended the fault, such as the kill of a
             // paused node.
-            FaultEvent::Ends(kind) if outcome != "indeterminate" => {
-                let ends = |other: &str| other == kind || is_run && ends_too(&kind, other);
-                open.end(
-                    &mut windows,
-                    ends,
-                    if is_run { &Value::Null } else { nodes },
-                    event.time().0,
-                );
+            FaultEvent::Ends(kind) if is_run => {
+                open.repair(&mut windows, |other| ends_too(&kind, other), None, event.time().0);
             }
+            FaultEvent::Ends(kind) => open.end(&mut windows, &kind, nodes, event.time().0),
             _ => {}
         }
     }
     windows
 }
 
-/// The windows that have not ended: their positions, their nodes, and those still affected.
+/// The windows that have not ended.
 #[derive(Default)]
-struct Open(Vec<(usize, BTreeSet<String>, BTreeSet<String>)>);
+struct Open {
+    /// Their positions, each with the nodes that it still affects.
+    left: Vec<(usize, BTreeSet<String>)>,
+    /// The nodes that faults of each kind have ever named.
+    known: BTreeMap<String, BTreeSet<String>>,
+}
 
 impl Open {
-    /// Opens the window that will follow `all`. Nobody needs to resume the nodes that it kills.
-    fn push(&mut self, all: &[Window], kind: &str, nodes: &Value) {
-        let (nodes, kills) = (named(nodes), inactivity(kind).is_some_and(|it| !it.stays_alive));
-        for (.., left) in self.0.iter_mut().filter(|it| all[it.0].kind == FaultKind::Pause.name()) {
-            left.retain(|it| !(kills && nodes.contains(it)));
+    /// Adds a window to `all`. Nobody needs to resume the nodes that it kills.
+    fn push(&mut self, all: &mut Vec<Window>, window: Window, nodes: &Value) {
+        let nodes = named(nodes);
+        if inactivity(&window.kind).is_some_and(|it| !it.stays_alive) {
+            self.repair(all, |it| it == FaultKind::Pause.name(), Some(&nodes), window.begin);
         }
-        self.0.push((all.len(), nodes.clone(), nodes));
+        self.known.entry(window.kind.clone()).or_default().extend(nodes.clone());
+        self.left.push((all.len(), nodes));
+        all.push(window);
     }
 
     /// Checks whether a fault begins at a node that no fault of its kind affects yet.
     fn is_new(&self, all: &[Window], kind: &str, nodes: &Value) -> bool {
-        let own = self.0.iter().filter(|it| all[it.0].kind == kind).map(|it| it.2.clone());
+        let own = self.left.iter().filter(|it| all[it.0].kind == kind).map(|it| it.1.clone());
         own.reduce(|one, other| &one | &other).is_none_or(|it| !named(nodes).is_subset(&it))
     }
 
-    /// Ends the windows of some kinds. If they have all the `nodes`, it ends them only for these.
-    fn end(&mut self, all: &mut [Window], kinds: impl Fn(&str) -> bool, nodes: &Value, at: u64) {
-        let own = self.0.iter().filter(|it| kinds(&all[it.0].kind));
-        let (nodes, known) = (named(nodes), own.flat_map(|it| it.1.clone()).collect());
-        let is_partial = !nodes.is_empty() && nodes.is_subset(&known);
-        self.0.retain_mut(|(position, _, left)| {
+    /// Ends the faults of a kind. If such faults have named all the `nodes`, it ends only theirs.
+    fn end(&mut self, all: &mut [Window], kind: &str, nodes: &Value, at: u64) {
+        let is_known = |nodes: &_| self.known.get(kind).is_some_and(|it| it.is_superset(nodes));
+        let nodes = Some(named(nodes)).filter(|it| !it.is_empty() && is_known(it));
+        // A fault that names no node ends with any repair.
+        let has_names = self.left.iter().all(|it| all[it.0].kind != kind || !it.1.is_empty());
+        self.repair(all, |it| it == kind, nodes.as_ref().filter(|_| has_names), at);
+    }
+
+    /// Takes some nodes, or all, out of the windows of some kinds, which end with their last one.
+    fn repair(
+        &mut self,
+        all: &mut [Window],
+        kinds: impl Fn(&str) -> bool,
+        nodes: Option<&BTreeSet<String>>,
+        at: u64,
+    ) {
+        self.left.retain_mut(|(position, left)| {
             let window = &mut all[*position];
-            let is_meant = kinds(&window.kind);
-            left.retain(|it| !is_meant || is_partial && !nodes.contains(it));
-            let has_ended = is_meant && left.is_empty();
+            let has_ended = kinds(&window.kind)
+                && nodes.is_none_or(|nodes| {
+                    let had_nodes = !left.is_empty();
+                    *left = &*left - nodes;
+                    had_nodes && left.is_empty()
+                });
             window.end = if has_ended { at } else { window.end };
             !has_ended
         });
@@ -237,12 +255,12 @@ fn without_outcomes(history: &History) -> Vec<Window> {
         let nodes = if first.value().is_null() { done.value() } else { first.value() };
         match role {
             FaultEvent::Begins(kind) if open.is_new(&windows, &kind, nodes) => {
-                open.push(&windows, &kind, nodes);
                 let (begin, end, event) = (first.time().0, end_of(history), first.index.0);
                 let (hue, label) = (hue(&kind), affected_nodes(nodes));
-                windows.push(Window { kind, hue, begin, end, label, certain: false, event });
+                let window = Window { kind, hue, begin, end, label, certain: false, event };
+                open.push(&mut windows, window, nodes);
             }
-            FaultEvent::Ends(kind) => open.end(&mut windows, |it| it == kind, nodes, done.time().0),
+            FaultEvent::Ends(kind) => open.end(&mut windows, &kind, nodes, done.time().0),
             _ => {}
         }
     }
@@ -413,6 +431,11 @@ mod tests {
         let twice =
             r#"kill:["n1","n2"] start:"n1" start:{"n1":1} start:"n2" start:{"n2":1} stop-db"#;
         assert_eq!(spans(twice), ["kill 0-4"]);
+        assert_eq!(spans("pause:1 kill:1 start:1"), ["pause 0-1", "kill 1-2"]);
+        assert_eq!(
+            spans("kill:1 kill:2 start:1 stop-db start:1 start:2"),
+            ["kill 0-2", "kill 1-5"]
+        );
         std::assert_matches!(spans("stop-db start-db stop-db start-db start")[..], []);
     }
 

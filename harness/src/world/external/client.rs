@@ -70,6 +70,9 @@ struct Reply {
     /// `value`, `error` and others. A missing `value` is not the same as `null`.
     #[serde(flatten)]
     fields: serde_json::Map<String, serde_json::Value>,
+    /// The `value` with all digits, if it may have integers beyond 64 bits, which `fields` rounds.
+    #[serde(skip)]
+    exact: Option<Value>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -205,6 +208,9 @@ fn parse(line: &str) -> Result<Reply, CommandError> {
         CommandError::InvalidAnswer(shorten(line), secret::mask(&error.to_string()))
     })?;
     reply.fields.get_mut("error").into_iter().for_each(secret::mask_error);
+    if line.as_bytes().split(|it| !it.is_ascii_digit()).any(|digits| digits.len() >= 19) {
+        reply.exact = Value::from_json(line).and_then(|it| it.get("value").cloned());
+    }
     Ok(reply)
 }
 
@@ -419,8 +425,11 @@ fn completion(
     let error = reply.fields.remove("error").map(Value::from).filter(|error| !error.is_null());
     // A receipt may be any text. Masks in other results could change the verdict.
     let receipt = reply.fields.get_mut("value").filter(|_| sent.f.as_str() == "request");
-    receipt.into_iter().filter(|it| !it.is_number()).for_each(secret::mask_error);
-    let result = reply.fields.remove("value").map(Value::from);
+    if let Some(receipt) = receipt.filter(|it| !it.is_number()) {
+        secret::mask_error(receipt);
+        reply.exact = None;
+    }
+    let result = reply.exact.or_else(|| reply.fields.remove("value").map(Value::from));
     let (kind, value) = match reply.kind {
         Kind::Fail => (EventType::Fail, invocation.value.clone()),
         // The client may have got a message, but no answer to its acknowledgement.
@@ -470,6 +479,10 @@ mod tests {
                 completion("register", &invocation, &invocation, parse(line).unwrap()).unwrap();
             assert_eq!((done.kind, done.value), (kind, json(value)), "{line}");
         }
+        let generate = Invocation::new("generate");
+        let large = parse(r#"{"type":"ok","value":18446744073709551617}"#).unwrap();
+        let id = completion("unique-ids", &generate, &generate, large).unwrap().value;
+        assert_eq!(id.to_string(), "18446744073709551617");
         let (requested, done) = (r#"[["append",1,5]]"#, r#"[["append",71,5]]"#);
         assert_eq!(with_keys(&json(requested), json(done)), json(requested));
     }

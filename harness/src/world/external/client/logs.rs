@@ -40,7 +40,7 @@ pub(super) fn local_answer(request: &api::Request) -> Answer {
 
 /// Converts a reply to the outcome of a request. The error describes the right form of the result.
 pub(super) fn outcome(request: &Request, answer: Reply, keys: &RunKeys) -> Result<Outcome, String> {
-    let Reply { kind, mut fields } = answer;
+    let Reply { kind, mut fields, .. } = answer;
     let [value, error] = ["value", "error"].map(|name| fields.remove(name).unwrap_or_default());
     let error = if error.is_null() { "the client gave no reason".into() } else { error };
     let why = || error.as_str().map_or_else(|| error.to_string(), str::to_owned);
