@@ -132,9 +132,7 @@ mod tests {
         assert!(!has_findings(&jsonl::read(no_label.as_bytes(), "test").unwrap()));
         let history = jsonl::read(text.as_bytes(), "test").unwrap();
         assert!(has_findings(&history));
-        assert_eq!(
-            check(&history).why.as_deref(),
-            Some("n1 sent an invalid reply to `read`: no list.")
-        );
+        let why = "n1 sent an invalid reply to `read`: no list.";
+        assert_eq!(check(&history).why.as_deref(), Some(why));
     }
 }

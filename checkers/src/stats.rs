@@ -145,11 +145,8 @@ mod tests {
 
     #[test]
     fn the_first_error_explains_why_nothing_succeeded() {
-        let lines = concat!(
-            r#"{"time":0,"process":0,"type":"invoke","f":"txn"}"#,
-            "\n",
-            r#"{"time":1,"process":0,"type":"fail","f":"txn","error":["refused","read-only"]}"#,
-        );
+        let lines = r#"{"time":0,"process":0,"type":"invoke","f":"txn"}
+{"time":1,"process":0,"type":"fail","f":"txn","error":["refused","read-only"]}"#;
         let why = check(&jsonl::read(lines.as_bytes(), "test").unwrap()).why;
         let expected = "no `txn` (of 1) succeeded; the first error: read-only";
         assert_eq!(why.as_deref(), Some(expected));

@@ -205,22 +205,11 @@ mod tests {
 
     /// Workload, operation and argument; then the returned value, and the result or what was
     /// expected instead.
-    type Row = (
-        &'static str,
-        &'static str,
-        &'static str,
-        &'static str,
-        Result<&'static str, &'static str>,
-    );
+    type Row<'a> = (&'a str, &'a str, &'a str, &'a str, Result<&'a str, &'a str>);
 
-    const ANSWERS: [Row; 70] = [
-        (
-            "closed-predicate",
-            "txn",
-            r#"[["delete",1,null]]"#,
-            r#"[["r",1,null]]"#,
-            Ok(r#"[["r",1,null]]"#),
-        ),
+    const READ: &str = r#"[["r",1,null]]"#;
+    const ANSWERS: [Row<'static>; 70] = [
+        ("closed-predicate", "txn", r#"[["delete",1,null]]"#, READ, Ok(READ)),
         ("queue", "dequeue", "null", "0", Err("null if the queue is empty")),
         ("lock", "acquire", "3", "[]", Err("must be `fail`")),
         ("g2", "insert", "3", "[]", Err("must be `fail`")),
@@ -277,8 +266,8 @@ mod tests {
         ("pn-counter", "read", "null", "null", Err("a whole number")),
         ("bank", "read", "null", r#"{"0":98}"#, Ok(r#"{"0":98}"#)),
         ("bank", "read", "null", "[98]", Err("an object")),
-        ("append", "txn", r#"[["r",1,null]]"#, r#"[["r",1,[5]]]"#, Ok(r#"[["r",1,[5]]]"#)),
-        ("append", "txn", r#"[["r",1,null]]"#, r#"[["r",1,["5"]]]"#, Err("whole numbers")),
+        ("append", "txn", READ, r#"[["r",1,[5]]]"#, Ok(r#"[["r",1,[5]]]"#)),
+        ("append", "txn", READ, r#"[["r",1,["5"]]]"#, Err("whole numbers")),
         ("wr", "txn", r#"[["w",1,5]]"#, "null", Err("in the same order")),
         (
             "wr",
@@ -310,9 +299,7 @@ mod tests {
             }
         }
         assert_eq!(result("register", &Invocation::new("write").value(5), None), Ok(5.into()));
-        assert!(
-            result("register", &Invocation::new("read"), None).is_err(),
-            "not the same as null"
-        );
+        let missing = result("register", &Invocation::new("read"), None);
+        assert!(missing.is_err(), "not the same as null");
     }
 }

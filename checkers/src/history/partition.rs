@@ -136,17 +136,14 @@ mod tests {
         let keys = [r#""a""#, r#""b""#, "null", r#""a""#, "7", "-"];
         let history = history_of(keys.into_iter().enumerate().map(line));
         let partition = history.by_key();
-        let groups: Vec<_> = partition
-            .groups()
-            .map(|group| (group.key.cloned(), group.positions.to_vec()))
-            .collect();
+        let groups = partition.groups().map(|group| (group.key.cloned(), group.positions.to_vec()));
         let expected = [
             (Some(Value::str("a")), vec![0, 3]),
             (Some(Value::str("b")), vec![1]),
             (None, vec![2, 5]),
             (Some(Value::Int(7)), vec![4]),
         ];
-        assert_eq!(groups, expected);
+        assert_eq!(groups.collect::<Vec<_>>(), expected);
         let ops: Vec<_> = partition.group(0).ops().map(|op| op.invoke.index.0).collect();
         assert_eq!(ops, [0, 3]);
     }

@@ -312,7 +312,7 @@ fn check_read(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::support::{history, kinds};
+    use crate::support::{history, history_of, kinds};
     use crate::verdict::Valid;
 
     fn check(history: &History) -> CheckerReport {
@@ -333,9 +333,8 @@ mod tests {
     }
 
     fn reads(values: &[&str]) -> CheckerReport {
-        let ends: Vec<String> = values.iter().map(|value| format!("0 ok read - {value}")).collect();
-        let lines = ends.iter().flat_map(|end| ["0 invoke read - null", end.as_str()]);
-        check(&history(&lines.collect::<Vec<_>>()))
+        let read = |value: &&str| ["0 invoke read - null".into(), format!("0 ok read - {value}")];
+        check(&history_of(values.iter().flat_map(read)))
     }
 
     #[test]

@@ -394,13 +394,11 @@ mod tests {
     #[test]
     fn process_holds_the_lock_until_its_own_release_or_last_write() {
         let both = |value: &str, between: &[&str]| {
-            let take = |process: u8, value: &str| {
-                let op = format!("{process} ok acquire 1 {value}");
-                [op.replace("ok", "invoke"), op]
+            let take = |process: u8| {
+                ["invoke", "ok"].map(|kind| format!("{process} {kind} acquire 1 {value}"))
             };
-            let mut lines = take(0, value).to_vec();
-            lines.extend(between[..1].iter().map(|line| (*line).to_owned()));
-            lines.extend(take(1, value));
+            let mut lines = [take(0), take(1)].concat();
+            lines.insert(2, between[0].to_owned());
             lines.extend(between[1..].iter().map(|line| (*line).to_owned()));
             check(&history_of(lines)).valid
         };

@@ -487,7 +487,7 @@ impl<'a> Watch<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::support::{history, kinds};
+    use crate::support::{history, history_of, kinds};
     use crate::verdict::Valid;
 
     /// Checks a watch that reports these messages, after three puts, the second of which writes
@@ -568,8 +568,7 @@ mod tests {
             }
             lines.push("1 invoke watch - 0".into());
             lines.push(format!("1 ok watch - [{messages}]"));
-            let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-            assert_eq!(kinds(&check(&history(&lines))), expected, "{lines:?}");
+            assert_eq!(kinds(&check(&history_of(lines.clone()))), expected, "{lines:?}");
         }
     }
 }

@@ -104,10 +104,8 @@ fn isolation_violation_shows_its_transactions() {
   client 0  txn r x 49, w x 100        |--|
 
 Shown by 2 of 61 operations.";
-    assert!(
-        message.starts_with("the recorded history violates snapshot-isolation\n\n(r x 49, w x 50)"),
-        "{message}"
-    );
+    let head = "the recorded history violates snapshot-isolation\n\n(r x 49, w x 50)";
+    assert!(message.starts_with(head), "{message}");
     assert!(message.ends_with(timeline), "{message}");
 }
 

@@ -531,10 +531,8 @@ mod tests {
         else {
             panic!("{:?}", table.ops(TxnId(0)))
         };
-        assert_eq!(
-            table.list(*list).iter().map(|id| table.value(*id).clone()).collect::<Vec<_>>(),
-            [Value::Int(1), Value::Int(2)]
-        );
+        let read: Vec<_> = table.list(*list).iter().map(|id| table.value(*id).clone()).collect();
+        assert_eq!(read, [Value::Int(1), Value::Int(2)]);
         assert_eq!(second.key, *x);
         std::assert_matches!(second.action, Action::Append(id) if *table.value(id) == 3.into());
         assert_eq!(table.ops(TxnId(1))[0].action, Action::Read(super::super::ValueId::NIL));

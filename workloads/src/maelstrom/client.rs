@@ -121,23 +121,20 @@ mod tests {
     fn polls_continue_after_the_last_offset() {
         let client = &mut Client::new("kafka");
         let committed_offset = r#"{"type":"list_committed_offsets_ok","offsets":{"a":5}}"#;
-        let [sent_request, value, _] = step(client, "assign", r#"["a","b"]"#, committed_offset);
-        assert_eq!(
-            sent_request,
-            r#"{"type":"list_committed_offsets","msg_id":1,"keys":["a","b"]}"#
-        );
+        let [request, value, _] = step(client, "assign", r#"["a","b"]"#, committed_offset);
+        assert_eq!(request, r#"{"type":"list_committed_offsets","msg_id":1,"keys":["a","b"]}"#);
         assert_eq!(value, r#"["a","b"]"#);
         let polled = r#"{"type":"poll_ok","msgs":{"a":[[5,1],[7,2]],"b":null}}"#;
-        let [sent_request, value, confirmed] = step(client, "poll", r#"[["poll"]]"#, polled);
-        assert_eq!(sent_request, r#"{"type":"poll","msg_id":1,"offsets":{"a":5,"b":0}}"#);
+        let [request, value, confirmed] = step(client, "poll", r#"[["poll"]]"#, polled);
+        assert_eq!(request, r#"{"type":"poll","msg_id":1,"offsets":{"a":5,"b":0}}"#);
         assert_eq!(value, r#"[["poll",{"a":[[5,1],[7,2]],"b":[]}]]"#);
         assert_eq!(confirmed, r#"{"type":"commit_offsets","msg_id":2,"offsets":{"a":7}}"#);
-        let [sent_request, ..] =
+        let [request, ..] =
             step(client, "poll", r#"[["poll"]]"#, r#"{"type":"poll_ok","msgs":null}"#);
-        assert!(sent_request.contains(r#"{"a":8,"b":0}"#), "{sent_request}");
+        assert!(request.contains(r#"{"a":8,"b":0}"#), "{request}");
         let sent = r#"{"type":"send_ok","offset":9}"#;
-        let [sent_request, value, _] = step(client, "send", r#"[["send","a",3]]"#, sent);
-        assert_eq!(sent_request, r#"{"type":"send","msg_id":1,"key":"a","msg":3}"#);
+        let [request, value, _] = step(client, "send", r#"[["send","a",3]]"#, sent);
+        assert_eq!(request, r#"{"type":"send","msg_id":1,"key":"a","msg":3}"#);
         assert_eq!(value, r#"[["send","a",[9,3]]]"#);
     }
 }

@@ -245,6 +245,7 @@ fn with_nothing(done: &Value) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use EventType::{Fail, Info, Ok as Done};
 
     fn json(text: &str) -> Value {
         Value::from_json(text).unwrap()
@@ -279,56 +280,37 @@ mod tests {
     const READ: [&str; 3] = ["broadcast", "read", "null"];
     const BROADCAST: [&str; 3] = ["broadcast", "broadcast", "5"];
     const ADD: [&str; 3] = ["g-counter", "add", "5"];
+    const CAS: [&str; 3] = ["lin-kv", "cas", "[1,2]"];
 
     /// Workload, operation and argument; then the reply, the outcome, and its result or error.
     const REPLIES: [([&str; 3], &str, EventType, &str); 14] = [
-        (["echo", "echo", "\"a\""], r#"{"type":"echo_ok","echo":"b"}"#, EventType::Ok, "\"b\""),
-        (READ, r#"{"type":"read_ok","messages":null}"#, EventType::Ok, "[]"),
-        (
-            ["g-set", "read", "null"],
-            r#"{"type":"read_ok","value":[10,9]}"#,
-            EventType::Ok,
-            "[9,10]",
-        ),
-        (READ, r#"{"type":"read_ok","messages":7}"#, EventType::Fail, MALFORMED_REPLY),
-        (BROADCAST, r#"{"type":"brodcast_ok"}"#, EventType::Info, MALFORMED_REPLY),
-        (
-            ["g-counter", "read", "null"],
-            r#"{"type":"read_ok","value":"7"}"#,
-            EventType::Fail,
-            MALFORMED_REPLY,
-        ),
-        (ADD, r#"{"type":"error","code":13,"text":"x"}"#, EventType::Info, "crash"),
-        (
-            ADD,
-            r#"{"type":"error","code":11,"text":"x"}"#,
-            EventType::Fail,
-            "temporarily-unavailable",
-        ),
-        (ADD, r#"{"type":"error","code":1001}"#, EventType::Info, "unknown-error"),
-        (["lin-kv", "read", "null"], r#"{"type":"error","code":20}"#, EventType::Ok, "null"),
-        (
-            ["lin-kv", "cas", "[1,2]"],
-            r#"{"type":"error","code":22,"text":"x"}"#,
-            EventType::Fail,
-            r#"["precondition-failed"]"#,
-        ),
+        (["echo", "echo", "\"a\""], r#"{"type":"echo_ok","echo":"b"}"#, Done, "\"b\""),
+        (READ, r#"{"type":"read_ok","messages":null}"#, Done, "[]"),
+        (["g-set", "read", "null"], r#"{"type":"read_ok","value":[10,9]}"#, Done, "[9,10]"),
+        (READ, r#"{"type":"read_ok","messages":7}"#, Fail, MALFORMED_REPLY),
+        (BROADCAST, r#"{"type":"brodcast_ok"}"#, Info, MALFORMED_REPLY),
+        (["g-counter", "read", "null"], r#"{"type":"read_ok","value":"7"}"#, Fail, MALFORMED_REPLY),
+        (ADD, r#"{"type":"error","code":13,"text":"x"}"#, Info, "crash"),
+        (ADD, r#"{"type":"error","code":11,"text":"x"}"#, Fail, "temporarily-unavailable"),
+        (ADD, r#"{"type":"error","code":1001}"#, Info, "unknown-error"),
+        (["lin-kv", "read", "null"], r#"{"type":"error","code":20}"#, Done, "null"),
+        (CAS, r#"{"type":"error","code":22,"text":"x"}"#, Fail, r#"["precondition-failed"]"#),
         (
             ["txn", "txn", r#"[["r",1,null],["r",4,null],["w",2,3]]"#],
             r#"{"type":"txn_ok","txn":[["r",1,9],["r",4,0],["w",2,3]]}"#,
-            EventType::Ok,
+            Done,
             r#"[["r",1,9],["r",4,null],["w",2,3]]"#,
         ),
         (
             ["txn", "txn", r#"[["r",1,null],["w",2,3]]"#],
             r#"{"type":"txn_ok","txn":[["r",1,9],["w",2,4]]}"#,
-            EventType::Info,
+            Info,
             MALFORMED_REPLY,
         ),
         (
             ["txn", "txn", r#"[["r",1,null]]"#],
             r#"{"type":"txn_ok","txn":[["w",1,9]]}"#,
-            EventType::Fail,
+            Fail,
             MALFORMED_REPLY,
         ),
     ];
@@ -350,8 +332,8 @@ mod tests {
         let (write, writes) = ask(BROADCAST);
         let unknown = || Err(RpcError::Unknown("no answer".into()));
         let refused = || Err(RpcError::Refused("down".into()));
-        assert_eq!(read.completion(&reads, unknown()).kind, EventType::Fail);
-        assert_eq!(write.completion(&writes, unknown()).kind, EventType::Info);
-        assert_eq!(write.completion(&writes, refused()).kind, EventType::Fail);
+        assert_eq!(read.completion(&reads, unknown()).kind, Fail);
+        assert_eq!(write.completion(&writes, unknown()).kind, Info);
+        assert_eq!(write.completion(&writes, refused()).kind, Fail);
     }
 }

@@ -106,56 +106,45 @@ pub(in crate::format) fn seems_to_have_tuples(history: &History) -> bool {
 mod tests {
     use crate::format::{Format, Options, read};
 
-    /// Checks the keys of the operations, as JSON; a dash means none.
+    /// Checks the keys of the operations, as JSON; a dash means none. The events are built from
+    /// `process type f value`, with as few other fields as possible.
     #[track_caller]
-    fn check(text: &str, expected: &str) {
+    fn check(events: &[(u64, &str, &str, &str)], expected: &str) {
+        let line = |(at, (process, kind, f, value)): (usize, &(u64, &str, &str, &str))| {
+            format!("{{:type :{kind} :f :{f} :value {value} :process {process} :time {at}}}\n")
+        };
+        let text: String = events.iter().enumerate().map(line).collect();
         let loaded = read(text.as_bytes(), "test", Format::Edn, Options::default()).unwrap();
         let keys = loaded.history.ops().map(|op| op.key().map_or("-".into(), ToString::to_string));
         assert_eq!(keys.collect::<Vec<_>>().join(" "), expected, "{text}");
         assert_eq!(!loaded.notes.is_empty(), expected.contains(|c| c != '-' && c != ' '));
     }
 
-    /// Builds events from `process type f value`, with as few other fields as possible.
-    fn events(list: &[(u64, &str, &str, &str)]) -> String {
-        let line = |(at, (process, kind, f, value)): (usize, &(u64, &str, &str, &str))| {
-            format!("{{:type :{kind} :f :{f} :value {value} :process {process} :time {at}}}\n")
-        };
-        list.iter().enumerate().map(line).collect()
-    }
-
     #[test]
     fn tuples_are_distinguished_from_other_vectors() {
-        let independent = events(&[
+        let independent = [
             (0, "invoke", "write", "[3 1]"),
             (1, "invoke", "cas", "[4 [1 2]]"),
             (0, "ok", "write", "[3 1]"),
             (1, "info", "cas", "nil"),
             (0, "invoke", "read", "[:x nil]"),
             (0, "ok", "read", "[:x 1]"),
-        ]);
+        ];
         check(&independent, "3 4 \"x\"");
         // The same file without any read.
-        check(&events(&[(0, "invoke", "write", "[3 1]")]), "3");
-        let contains = [(0, "invoke", "contains", "[3 1]"), (0, "ok", "contains", "[3 [1 true]]")];
-        check(&events(&contains), "3");
+        check(&[(0, "invoke", "write", "[3 1]")], "3");
+        check(&[(0, "invoke", "contains", "[3 1]"), (0, "ok", "contains", "[3 [1 true]]")], "3");
         let txn = [(0, "invoke", "txn", "[:a [[:w 1 2] [:r 1 nil]]]"), (0, "fail", "txn", "7")];
-        check(&events(&txn), "\"a\"");
+        check(&txn, "\"a\"");
         // The elements of this set are pairs, and so are the arguments of `cas`.
-        let contains = [(0, "invoke", "contains", "[3 1]"), (0, "ok", "contains", "[[3 1] true]")];
-        check(&events(&contains), "-");
-        let cas = events(&[(0, "invoke", "cas", "[1 2]"), (0, "ok", "cas", "[1 2]")]);
-        check(&cas, "-");
+        check(&[(0, "invoke", "contains", "[3 1]"), (0, "ok", "contains", "[[3 1] true]")], "-");
+        check(&[(0, "invoke", "cas", "[1 2]"), (0, "ok", "cas", "[1 2]")], "-");
         // A register without keys.
-        let register = events(&[(0, "invoke", "cas", "[1 2]"), (1, "invoke", "read", "nil")]);
-        check(&register, "- -");
+        check(&[(0, "invoke", "cas", "[1 2]"), (1, "invoke", "read", "nil")], "- -");
         // Transactions of two micro-operations.
-        let txn = events(&[
-            (0, "invoke", "txn", "[[:r 1 nil] [:w 2 3]]"),
-            (1, "invoke", "txn", "[[:r 1 nil] nil]"),
-        ]);
-        check(&txn, "- -");
+        let txn = |process, value| (process, "invoke", "txn", value);
+        check(&[txn(0, "[[:r 1 nil] [:w 2 3]]"), txn(1, "[[:r 1 nil] nil]")], "- -");
         // The completion has a different key.
-        let other = events(&[(0, "invoke", "read", "[1 nil]"), (0, "ok", "read", "[2 3]")]);
-        check(&other, "-");
+        check(&[(0, "invoke", "read", "[1 nil]"), (0, "ok", "read", "[2 3]")], "-");
     }
 }

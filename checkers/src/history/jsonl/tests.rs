@@ -70,22 +70,14 @@ fn rejects_malformed_events() {
     refuse_second("{\"index\":1,", "column 12: the line ends too early");
     refuse_second("[]", "column 1: expected an object");
     refuse_second("{} {}", "column 4: expected the end of the line");
-    refuse_second(
-        "{}",
-        "field `time` is missing: expected nanoseconds since the run began, an integer from 0",
-    );
-    refuse_second(
-        r#"{"time":6,"type":"ok","f":"write"}"#,
-        "field `process` is missing: expected an integer from 0, or \"nemesis\"",
-    );
-    refuse_second(
-        r#"{"time":6,"process":3,"f":"write"}"#,
-        "field `type` is missing: expected invoke, ok, fail or info",
-    );
-    refuse_second(
-        r#"{"time":6,"process":3,"type":"ok"}"#,
-        "field `f` is missing: expected the operation's name, a string",
-    );
+    for (line, field, expected) in [
+        ("{}", "time", "nanoseconds since the run began, an integer from 0"),
+        (r#"{"time":6,"type":"ok","f":"write"}"#, "process", "an integer from 0, or \"nemesis\""),
+        (r#"{"time":6,"process":3,"f":"write"}"#, "type", "invoke, ok, fail or info"),
+        (r#"{"time":6,"process":3,"type":"ok"}"#, "f", "the operation's name, a string"),
+    ] {
+        refuse_second(line, &format!("field `{field}` is missing: expected {expected}"));
+    }
     refuse_second(
         r#"{"time":6,"process":3,"type":"okay","f":"write"}"#,
         "field `type`: expected invoke, ok, fail or info, found \"okay\"",
@@ -118,14 +110,11 @@ fn rejects_malformed_events() {
 #[test]
 fn rejects_inconsistent_histories() {
     let ok = |more: &str| format!(r#"{{{more}"time":6,"process":3,"type":"ok","f":"write"}}"#);
-    refuse_second(
-        &ok("\"index\":0,"),
-        "field `index`: expected index 1, found 0: indices must be consecutive, starting at 0",
-    );
-    refuse_second(
-        &ok("\"index\":2,"),
-        "field `index`: expected index 1, found 2: indices must be consecutive, starting at 0",
-    );
+    let rule = "indices must be consecutive, starting at 0";
+    for index in [0, 2] {
+        let message = format!("field `index`: expected index 1, found {index}: {rule}");
+        refuse_second(&ok(&format!("\"index\":{index},")), &message);
+    }
     refuse_second(
         &ok("").replace('6', "4"),
         "field `time`: time 4 follows 5: time must not go backwards (event 1)",

@@ -36,18 +36,14 @@ fn pairs_interleaved_operations() {
         (C(3), Invoke),
     ]))
     .unwrap();
-    let ops: Vec<_> = history
-        .ops()
-        .map(|op| (op.invoke.index.0, op.complete.map(|c| c.index.0), op.outcome))
-        .collect();
+    let ops =
+        history.ops().map(|op| (op.invoke.index.0, op.complete.map(|c| c.index.0), op.outcome));
     let expected = [(0, Some(4), Fail), (1, Some(3), Done), (5, Some(7), Info), (8, None, Info)];
-    assert_eq!(ops, expected);
+    assert_eq!(ops.collect::<Vec<_>>(), expected);
     assert_eq!(history.nemesis().map(|e| e.index.0).collect::<Vec<_>>(), [2, 6]);
     let at = |index| history.op_at(OpIndex(index)).map(|op| op.position);
-    assert_eq!(
-        (0..9).map(at).collect::<Vec<_>>(),
-        [0, 1, 9, 1, 0, 2, 9, 2, 3].map(|p| (p < 9).then_some(p))
-    );
+    let positions = [0, 1, 9, 1, 0, 2, 9, 2, 3].map(|p| (p < 9).then_some(p));
+    assert_eq!((0..9).map(at).collect::<Vec<_>>(), positions);
 }
 
 #[test]
@@ -104,10 +100,8 @@ fn completion_must_match_its_invocation() {
     assert_eq!(error.field(), "key");
     let renamed = Event { f: "write".into(), ..event(1, C(0), Done) };
     let error = builder.push(renamed).unwrap_err();
-    assert_eq!(
-        error.to_string(),
-        "the completion is of `write` (event 1), but its invocation is of `read` (event 0)"
-    );
+    let why = "the completion is of `write` (event 1), but its invocation is of `read` (event 0)";
+    assert_eq!(error.to_string(), why);
     // A completion may omit its key.
     builder.push(event(1, C(0), Info)).unwrap();
     assert_eq!(builder.history().operations()[0].complete(), Some(OpIndex(1)));

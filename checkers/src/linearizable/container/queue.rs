@@ -47,7 +47,7 @@ pub(super) fn order(
 
 /// Returns two items of a cycle, if there is one.
 fn cycle(all: &[Lifetime]) -> Option<Contradiction> {
-    let relations: [fn(&Lifetime) -> (u32, u32); 2] =
+    let relations: [fn(&Lifetime) -> _; 2] =
         [|it| (it.add_before, it.add_after), |it| (it.next_before, it.take_after)];
     let (count, mut edges) = (all.len() as u32, Vec::new());
     // An item precedes all that begin after its end. So that the edges stay few, it leads to a

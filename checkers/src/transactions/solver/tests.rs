@@ -31,10 +31,8 @@ fn the_clauses_of_a_proof_contradict_each_other() {
         let Solution::Impossible(proof) = Solver::default().solve(&mut clauses) else { continue };
         for values in 0..1 << VARIABLES {
             let is_false = |literal: &Literal| (values >> (literal / 2)) % 2 == literal % 2;
-            assert!(
-                proof.iter().any(|at| clauses[*at as usize].iter().all(is_false)),
-                "{clauses:?}"
-            );
+            let is_violated = |at: &u32| clauses[*at as usize].iter().all(is_false);
+            assert!(proof.iter().any(is_violated), "{clauses:?}");
         }
         proofs += 1;
     }
