@@ -427,7 +427,8 @@ fn completion(
     let receipt = reply.fields.get_mut("value").filter(|_| sent.f.as_str() == "request");
     if let Some(receipt) = receipt.filter(|it| !it.is_number()) {
         secret::mask_error(receipt);
-        reply.exact = None;
+        // Rounding may have hidden a password of digits.
+        reply.exact = reply.exact.filter(|it| secret::mask(&it.to_string()) == it.to_string());
     }
     let result = reply.exact.or_else(|| reply.fields.remove("value").map(Value::from));
     let (kind, value) = match reply.kind {
@@ -479,10 +480,11 @@ mod tests {
                 completion("register", &invocation, &invocation, parse(line).unwrap()).unwrap();
             assert_eq!((done.kind, done.value), (kind, json(value)), "{line}");
         }
-        let generate = Invocation::new("generate");
-        let large = parse(r#"{"type":"ok","value":18446744073709551617}"#).unwrap();
-        let id = completion("unique-ids", &generate, &generate, large).unwrap().value;
-        assert_eq!(id.to_string(), "18446744073709551617");
+        for (workload, f) in [("unique-ids", "generate"), ("once", "request")] {
+            let large = parse(r#"{"type":"ok","value":[18446744073709551617]}"#).unwrap();
+            let id = completion(workload, &Invocation::new(f), &Invocation::new(f), large);
+            assert_eq!(id.unwrap().value.to_string(), "[18446744073709551617]");
+        }
         let (requested, done) = (r#"[["append",1,5]]"#, r#"[["append",71,5]]"#);
         assert_eq!(with_keys(&json(requested), json(done)), json(requested));
     }
