@@ -202,19 +202,9 @@ mod tests {
 
     #[test]
     fn numbers_durations_and_lists_are_formatted() {
-        assert_eq!(thousands(0), "0");
-        assert_eq!(thousands(999), "999");
-        assert_eq!(thousands(1_234_567), "1,234,567");
-        for (ns, text) in [
-            (0, "0 ns"),
-            (999, "999 ns"),
-            (1_500, "1.50 µs"),
-            (12_340_000, "12.3 ms"),
-            (2_000_000_000, "2 s"),
-            (123_400_000_000, "123 s"),
-        ] {
-            assert_eq!(span(ns), text);
-        }
+        assert_eq!([0, 999, 1_234_567].map(thousands), ["0", "999", "1,234,567"]);
+        let spans = [0, 999, 1_500, 12_340_000, 2_000_000_000, 123_400_000_000].map(span);
+        assert_eq!(spans, ["0 ns", "999 ns", "1.50 µs", "12.3 ms", "2 s", "123 s"]);
         assert_eq!([0, 999, 1_260, 34_000_000].map(bytes), ["0 B", "999 B", "1.3 kB", "34 MB"]);
         assert_eq!(count(1, "write"), "1 write");
         assert_eq!(count(1200, "write"), "1,200 writes");

@@ -333,9 +333,8 @@ mod tests {
     #[test]
     fn targets_can_be_urls_and_unknown_targets_are_explained() {
         let mut options = [("level".to_owned(), "a b".to_owned())].into();
-        let Ok(TargetChoice::External(external)) =
-            target_choice("http://[::1]:80/x?y=1", &mut options)
-        else {
+        let choice = target_choice("http://[::1]:80/x?y=1", &mut options);
+        let Ok(TargetChoice::External(external)) = choice else {
             panic!("a URL is an external target");
         };
         assert!(options.is_empty());

@@ -186,10 +186,8 @@ mod tests {
     #[test]
     fn scheduled_faults_survive_serialization() {
         let grudge = Grudge::from([(NodeId(1), vec![NodeId(2), NodeId(3)])]);
-        let scheduled = Scheduled {
-            at_ms: 1500,
-            action: Partition { shape: "one".into(), cut: Cut::Grudge(grudge) }.into(),
-        };
+        let action = Partition { shape: "one".into(), cut: Cut::Grudge(grudge) }.into();
+        let scheduled = Scheduled { at_ms: 1500, action };
         let text = serde_json::to_string(&scheduled).unwrap();
         assert_eq!(
             text,

@@ -157,9 +157,7 @@ mod tests {
 
     const MS: u64 = 1_000_000;
 
-    type Ends = Vec<(u64, bool)>;
-
-    fn gaps(ends: Ends, end: u64) -> Vec<(u64, u64)> {
+    fn gaps(ends: Vec<(u64, bool)>, end: u64) -> Vec<(u64, u64)> {
         let mut answers = Answers::default();
         for (at, is_answer) in ends {
             answers.add(at, is_answer);
@@ -169,18 +167,18 @@ mod tests {
 
     #[test]
     fn a_gap_lies_between_answers_and_contains_failed_attempts() {
-        let mut ends: Ends = (1..=100).map(|at| (at * MS, true)).collect();
+        let mut ends: Vec<_> = (1..=100).map(|at| (at * MS, true)).collect();
         ends.extend((1..=5).map(|at| ((100 + 20 * at) * MS, false)));
         ends.push((400 * MS, true));
         assert_eq!(gaps(ends.clone(), 401 * MS), [(100 * MS, 400 * MS)]);
         // Without requests, it is unknown whether the nodes were available.
-        let quiet: Ends = ends.into_iter().filter(|(_, answer)| *answer).collect();
+        let quiet = ends.into_iter().filter(|(_, answer)| *answer).collect();
         assert_eq!(gaps(quiet, 401 * MS), []);
     }
 
     #[test]
     fn a_node_that_never_answers_has_one_gap() {
-        let ends: Ends = (1..=10).map(|at| (at * 100 * MS, false)).collect();
+        let ends = (1..=10).map(|at| (at * 100 * MS, false)).collect();
         assert_eq!(gaps(ends, 1100 * MS), [(0, 1100 * MS)]);
         assert_eq!(gaps(Vec::new(), MS), []);
     }

@@ -187,9 +187,7 @@ mod tests {
 
     #[test]
     fn axis_steps_are_round_numbers() {
-        assert_eq!(round_step(25_000_000_000, 8), 5_000_000_000);
-        assert_eq!(round_step(8, 8), 1);
-        assert_eq!(round_step(0, 8), 1);
+        assert_eq!([25_000_000_000, 8, 0].map(|it| round_step(it, 8)), [5_000_000_000, 1, 1]);
         assert_eq!(tick_label(1_500_000_000, 500_000_000), "1.5 s");
     }
 }

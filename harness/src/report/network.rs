@@ -185,15 +185,8 @@ mod tests {
     fn a_link_keeps_its_state_while_nothing_is_sent() {
         let counts = vec![[0, 0], [5, 0], [0, 0], [1, 0], [0, 2], [0, 0], [0, 3], [4, 1], [2, 0]];
         let link = LinkTraffic { from: "n1".into(), to: "n2".into(), span: 10, counts };
-        let piece = |state, begin, end, stopped| Piece { state, begin, end, stopped };
-        assert_eq!(
-            pieces(&link, 95),
-            [
-                piece(OPEN, 10, 40, 0),
-                piece(CUT, 40, 70, 5),
-                piece(LOSSY, 70, 80, 1),
-                piece(OPEN, 80, 95, 0),
-            ]
-        );
+        let piece = |(state, begin, end, stopped)| Piece { state, begin, end, stopped };
+        let expected = [(OPEN, 10, 40, 0), (CUT, 40, 70, 5), (LOSSY, 70, 80, 1), (OPEN, 80, 95, 0)];
+        assert_eq!(pieces(&link, 95), expected.map(piece));
     }
 }

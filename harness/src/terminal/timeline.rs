@@ -182,10 +182,7 @@ mod tests {
             &[
                 r#""time":0,"process":"nemesis","type":"info","f":"start-partition","value":null"#,
                 r#""time":1000000,"process":1,"type":"invoke","f":"write","key":"x","value":1"#,
-                concat!(
-                    r#""time":2000000,"process":"nemesis","type":"info","f":"start-partition","#,
-                    r#""value":null,"outcome":"installed""#
-                ),
+                r#""time":2000000,"process":"nemesis","type":"info","f":"start-partition","value":null,"outcome":"installed""#,
                 r#""time":9000000,"process":1,"type":"ok","f":"write","key":"x","value":1"#,
                 r#""time":9100000,"process":2,"type":"invoke","f":"cas","key":"x","value":[1,2]"#,
                 r#""time":9500000,"process":3,"type":"invoke","f":"read","key":"x","value":null"#,

@@ -182,12 +182,9 @@ mod tests {
 
     #[test]
     fn unknown_faults_are_rejected_with_the_available_ones() {
-        let error = FaultKind::of_names(&["partiton"]).unwrap_err();
-        assert_eq!(
-            error,
-            "unknown fault `partiton`; did you mean `partition`? \
-             Available: partition, packet, pause, kill, power, clock, none"
-        );
+        let expected = "unknown fault `partiton`; did you mean `partition`? \
+                        Available: partition, packet, pause, kill, power, clock, none";
+        assert_eq!(FaultKind::of_names(&["partiton"]).unwrap_err(), expected);
         assert!(!FaultKind::of_names(&["earthquake"]).unwrap_err().contains("did you"));
         assert!(FaultKind::of_names(&["none", "kill"]).unwrap_err().contains("cannot be combined"));
         assert!(FaultKind::of_names(&["kill", "", "pause"]).is_err());

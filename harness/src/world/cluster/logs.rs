@@ -179,10 +179,8 @@ mod tests {
         writer.write_all(b"after\n").unwrap();
         let text = fs::read_to_string(&path).unwrap();
         assert!(text.len() < 24_000 && text.starts_with(&lines[..12_000]), "{}", text.len());
-        assert!(
-            text.contains("\n[Quorate removed 78808 bytes here")
-                && text.ends_with("08999\nafter\n")
-        );
+        assert!(text.contains("\n[Quorate removed 78808 bytes here"));
+        assert!(text.ends_with("08999\nafter\n"));
     }
 
     #[test]

@@ -92,15 +92,11 @@ fn open_files(nodes: usize, clients: usize) -> Result<()> {
 mod tests {
     use super::*;
 
-    fn nodes(n: u16) -> Vec<NodeId> {
-        (1..=n).map(NodeId).collect()
-    }
-
     #[test]
     fn only_the_data_folders_are_created() {
         let results = tempfile::tempdir().unwrap();
         let run = results.path().join("raft-kv-register/now");
-        preflight(&run, &nodes(3), 10).unwrap();
+        preflight(&run, &[1, 2, 3].map(NodeId), 10).unwrap();
         assert!(run.join("nodes/n3/data").is_dir());
         assert_eq!(std::fs::read_dir(&run).unwrap().count(), 1);
     }
@@ -110,7 +106,7 @@ mod tests {
         let results = tempfile::tempdir().unwrap();
         let file = results.path().join("results");
         std::fs::write(&file, "in the way").unwrap();
-        let error = preflight(&file.join("run"), &nodes(1), 1).unwrap_err();
+        let error = preflight(&file.join("run"), &[NodeId(1)], 1).unwrap_err();
         assert!(error.to_string().starts_with("cannot write"), "{error}");
         assert!(error.to_string().contains("results/run/nodes/n1/data"), "{error}");
     }

@@ -200,12 +200,11 @@ impl TargetFile {
         let mut lines =
             starts.iter().flat_map(|it| it.lines()).filter_map(|it| it.split('#').next());
         let daemon = lines.find_map(|line| BY_DAEMONS.split('|').find(|it| line.contains(it)));
-        daemon.map_or(Ok(()), |words| {
-            Err(format!(
-                "`start` uses `{words}…`, so a daemon would start the server, and kills and pauses \
-                 would miss it: start the server itself, or run a Compose file"
-            ))
-        })
+        let Some(words) = daemon else { return Ok(()) };
+        Err(format!(
+            "`start` uses `{words}…`, so a daemon would start the server, and kills and pauses \
+             would miss it: start the server itself, or run a Compose file"
+        ))
     }
 
     /// Returns all commands that run on a node, one per line.

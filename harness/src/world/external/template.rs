@@ -164,11 +164,8 @@ mod tests {
     use super::*;
 
     fn render(template: &str) -> Result<String, String> {
-        let place = |number| Place {
-            number,
-            ip: format!("127.9.0.{number}"),
-            data: format!("/tmp/q/n{number}"),
-        };
+        let ip = |number| format!("127.9.0.{number}");
+        let place = |number| Place { number, ip: ip(number), data: format!("/tmp/q/n{number}") };
         let places: Vec<Place> = (1..=3).map(place).collect();
         let options = [("sync", "on"), ("fs-type", "x")];
         let options = options.map(|(key, value)| (key.to_owned(), value.to_owned())).into();

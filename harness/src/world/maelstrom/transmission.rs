@@ -56,8 +56,7 @@ mod tests {
             let mut rng = Seed(1).stream("messages");
             let all: Vec<Transmission> =
                 (0..10_000).map(|_| Transmission::draw(&network, &mut rng)).collect();
-            let mean =
-                all.iter().map(|transmission| transmission.delay.0 as f64 / 1e6).sum::<f64>() / 1e4;
+            let mean = all.iter().map(|it| it.delay.0 as f64 / 1e6).sum::<f64>() / 1e4;
             assert!((mean - 100.0).abs() < 3.0, "{latency_dist:?} {mean}");
             let lost = all.iter().filter(|transmission| transmission.lost).count();
             let twice = all.iter().filter(|transmission| transmission.again.is_some()).count();

@@ -14,10 +14,8 @@ const SECOND: u64 = 1_000_000_000;
 fn send(world: &mut Processes, thread: usize, op: Op) -> Outcome {
     let request = Request::Kv(kv::Request { op, session: None });
     let invocation = Invocation::new("unused");
-    world.invoke(
-        thread,
-        Operation { node: NodeId(1), process: 0, invocation, request, renews: false },
-    );
+    let operation = Operation { node: NodeId(1), process: 0, invocation, request, renews: false };
+    world.invoke(thread, operation);
     match world.poll(Nanos(world.now().0 + 10 * SECOND)) {
         Some(WorldEvent::Completed { thread: of, answer: Answer::Outcome(outcome), .. }) => {
             assert_eq!(of, thread);

@@ -97,10 +97,8 @@ impl Receiver {
     }
 
     async fn connect(&mut self, peer: Option<SocketAddr>) {
-        let Some(peer) = peer else { return };
-        if self.again_at.is_some_and(|at| Instant::now() < at) {
-            return;
-        }
+        let is_due = self.again_at.is_none_or(|at| at <= Instant::now());
+        let Some(peer) = peer.filter(|_| is_due) else { return };
         match timeout(CONNECT_MAX, TcpStream::connect(peer)).await {
             Ok(Ok(stream)) => {
                 let _ = stream.set_nodelay(true);

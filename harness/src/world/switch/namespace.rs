@@ -115,11 +115,9 @@ pub(in crate::world) fn advice(things: &str) -> String {
         let path = format!("/proc/sys/{}", name.replace('.', "/"));
         std::fs::read_to_string(path).is_ok_and(|text| text.trim() == value)
     };
-    let what = format!("this system does not allow {things}");
-    match settings.iter().find(|(name, forbids, _)| is(name, forbids)) {
-        Some((name, _, allows)) => {
-            format!("{what}; to enable them: sudo sysctl -w {name}={allows}")
-        }
-        None => format!("{what}; in a container, run it with `--privileged` (Docker, Podman)"),
-    }
+    let fix = match settings.iter().find(|(name, forbids, _)| is(name, forbids)) {
+        Some((name, _, allows)) => format!("to enable them: sudo sysctl -w {name}={allows}"),
+        None => "in a container, run it with `--privileged` (Docker, Podman)".to_owned(),
+    };
+    format!("this system does not allow {things}; {fix}")
 }

@@ -75,10 +75,8 @@ fn options_and_flags_change_what_a_target_file_says() {
         }
     };
     check("", ("sequential", "7", [30, 50, 5]));
-    check(
-        " --target-opt model=linearizable --target-opt keys=2",
-        ("linearizable", "2", [30, 50, 5]),
-    );
+    let options = " --target-opt model=linearizable --target-opt keys=2";
+    check(options, ("linearizable", "2", [30, 50, 5]));
     check(" --nemesis-min 0 --timeout 9s", ("sequential", "7", [0, 20, 9]));
     check(" --nemesis-min 8s -t 20", ("sequential", "7", [8, 20, 5]));
     for (line, part) in [

@@ -3,6 +3,7 @@
 use super::*;
 use crate::plan::nemesis::{Fault, Shape};
 use proptest::prelude::*;
+use std::collections::BTreeSet;
 
 fn nodes(n: u16) -> Vec<NodeId> {
     (1..=n).map(NodeId).collect()
@@ -104,17 +105,13 @@ fn gaps_between_faults_vary_around_their_mean() {
 fn every_partition_shape_is_used_before_one_repeats() {
     let long = INTERVAL * 18;
     let plan = schedule(&[FaultKind::Partition], INTERVAL, long, &nodes(7), Seed(3));
-    let mut shapes: Vec<String> = plan
-        .into_iter()
-        .filter_map(|s| match s.action {
-            Action::Begin(Fault::Partition(partition)) => Some(partition.shape),
-            _ => None,
-        })
-        .collect();
+    let shape = |scheduled: Scheduled| match scheduled.action {
+        Action::Begin(Fault::Partition(partition)) => Some(partition.shape),
+        _ => None,
+    };
+    let shapes: Vec<String> = plan.into_iter().filter_map(shape).collect();
     assert_eq!(shapes.len(), Shape::ALL.len());
-    shapes.sort();
-    shapes.dedup();
-    assert_eq!(shapes.len(), Shape::ALL.len());
+    assert_eq!(BTreeSet::from_iter(shapes).len(), Shape::ALL.len());
 }
 
 #[test]

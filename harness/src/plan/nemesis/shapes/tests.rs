@@ -50,9 +50,7 @@ fn check(shape: Shape, nodes: &[NodeId], grudge: &Grudge) -> Result<(), TestCase
                 Shape::MinorityThird => (n - 1) / 3,
                 _ => 1,
             };
-            let mut sizes = vec![small, n - small];
-            sizes.sort_unstable();
-            prop_assert_eq!(groups(&hears), sizes);
+            prop_assert_eq!(groups(&hears), [small, n - small]);
         }
         Shape::MajoritiesRing => {
             prop_assert!(hears.values().all(|heard| heard.len() >= majority(n)));

@@ -95,17 +95,12 @@ mod tests {
 
     #[test]
     fn transactions_are_encoded_and_decoded_step_by_step() {
-        let (poll, send) = (
-            Request::Poll { key: "k".to_owned(), from: 3 },
-            Request::Send { key: "l".to_owned(), value: json!(7), session: None },
-        );
+        let poll = Request::Poll { key: "k".to_owned(), from: 3 };
+        let send = Request::Send { key: "l".to_owned(), value: json!(7), session: None };
         let session = Session { client: 1, seq: 1 };
         let txn = Request::Transact { steps: vec![poll, send], session };
-        let sent = serde_json::to_string(&operation(4, &txn).unwrap()).unwrap();
-        assert_eq!(
-            sent,
-            r#"{"process":4,"f":"txn","key":null,"value":[["poll","k",3],["send","l",7]]}"#
-        );
+        let sent = r#"{"process":4,"f":"txn","key":null,"value":[["poll","k",3],["send","l",7]]}"#;
+        assert_eq!(serde_json::to_string(&operation(4, &txn).unwrap()).unwrap(), sent);
         let line = r#"{"type":"ok","value":[["poll","k",[[3,5],[4,6]]],["send","l",9]]}"#;
         let messages = vec![(3, json!(5)), (4, json!(6))];
         let polled = Response::Polled { key: "k".to_owned(), messages };

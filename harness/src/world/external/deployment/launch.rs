@@ -147,13 +147,9 @@ impl Deployment {
     ) -> Result<(), ClusterError> {
         let deadline = Instant::now() + self.0.file.ready_max();
         loop {
-            let mut ended = match timeout(attempt_max, self.run(node, key, template)).await {
-                Ok(ended) => ended?,
-                Err(_) => CommandResult {
-                    code: None,
-                    how: format!("it did not end within {attempt_max:?}"),
-                },
-            };
+            let how = format!("it did not end within {attempt_max:?}");
+            let ran = timeout(attempt_max, self.run(node, key, template)).await;
+            let mut ended = ran.unwrap_or(Ok(CommandResult { code: None, how }))?;
             if matches!(ended.code, Some(0 | NOT_FOUND)) || shell::reports_missing(&ended.how) {
                 return ended.into_result(node, key);
             }

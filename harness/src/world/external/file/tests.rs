@@ -8,14 +8,12 @@ fn parse(text: &str) -> Result<TargetFile, String> {
 
 #[test]
 fn three_lines_are_a_valid_target_file() {
-    let file = parse(
-        r#"
+    let text = r#"
         nodes  = 3
         start  = "./mystore --listen {ip}:4000 --peers {peers:{ip}:4000}"
         client = "python3 client.py {ip}:4000"
-        "#,
-    )
-    .unwrap();
+        "#;
+    let file = parse(text).unwrap();
     assert_eq!((file.nodes, file.timeout, file.starts_nodes()), (3, TIMEOUT, true));
     assert_eq!(file.folder, Path::new("store"));
     assert!(!parse("client = 'http://localhost:1'").unwrap().starts_nodes());
@@ -23,10 +21,9 @@ fn three_lines_are_a_valid_target_file() {
 
 #[test]
 fn nodes_can_have_their_own_commands() {
-    let file = parse(
-        "start = 'a'\nclient = 'c'\nsetup = 's'\n[node.n1]\nstart = 'first'\n[node.rest]\nsetup = 'copy'\n",
-    )
-    .unwrap();
+    let text = "start = 'a'\nclient = 'c'\nsetup = 's'\n\
+                [node.n1]\nstart = 'first'\n[node.rest]\nsetup = 'copy'\n";
+    let file = parse(text).unwrap();
     let of = |number| {
         let commands = file.commands(number);
         (commands.setup.unwrap(), commands.start.unwrap())
@@ -128,7 +125,6 @@ fn files_that_do_not_fit_a_site_are_refused() {
     let mut single = parse("start = 'server'\nclient = 'client'").unwrap();
     assert!(single.move_to(Site::Ssh { hosts: Vec::new() }, 3).is_err());
     let mut cleans = parse("cleanup = 'rm -r {data}/*'\nclient = 'client'").unwrap();
-    assert!(
-        cleans.move_to(Site::Compose { file: String::new(), services: Vec::new() }, 1).is_err()
-    );
+    let compose = Site::Compose { file: String::new(), services: Vec::new() };
+    assert!(cleans.move_to(compose, 1).is_err());
 }

@@ -354,12 +354,9 @@ impl Files {
         };
         let (atime, mtime) = (time(atime), time(mtime));
         if let Some((file, _)) = self.open.get(&ino) {
-            futimens(file, &atime, &mtime)?;
-        } else {
-            let how = UtimensatFlags::NoFollowSymlink;
-            utimensat(AT_FDCWD, &self.path(ino)?, &atime, &mtime, how)?;
+            return Ok(futimens(file, &atime, &mtime)?);
         }
-        Ok(())
+        Ok(utimensat(AT_FDCWD, &self.path(ino)?, &atime, &mtime, UtimensatFlags::NoFollowSymlink)?)
     }
 
     fn lose_unsynced(&mut self) -> io::Result<()> {

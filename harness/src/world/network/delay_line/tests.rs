@@ -114,19 +114,17 @@ fn loss_duplication_and_reordering_occur_at_their_rates() {
     each.dedup();
     assert_eq!(each.len(), 2000, "none is lost, copies follow at once");
 
-    let mixed = numbers(&run(&Packet { reorder_percent: 20, ..Packet::default() }, 2000));
+    let mut mixed = numbers(&run(&Packet { reorder_percent: 20, ..Packet::default() }, 2000));
     let overtaken = mixed.windows(2).filter(|pair| pair[0] > pair[1]).count();
     assert!((200..450).contains(&overtaken), "{overtaken}");
-    let mut sorted = mixed.clone();
-    sorted.sort_unstable();
-    assert_eq!(sorted, (0..2000).collect::<Vec<_>>(), "none is lost or doubled");
+    mixed.sort_unstable();
+    assert_eq!(mixed, (0..2000).collect::<Vec<_>>(), "none is lost or doubled");
 }
 
 #[test]
 fn a_throttled_link_sends_at_its_rate() {
     let out = run(&Packet { rate_kbit: 400, ..Packet::default() }, 100);
-    let (last, number) = out[99];
-    assert_eq!((last, number), (200, 99), "10,000 bytes at 50 bytes a millisecond");
+    assert_eq!(out[99], (200, 99), "10,000 bytes at 50 bytes a millisecond");
 }
 
 #[test]
