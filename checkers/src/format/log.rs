@@ -195,9 +195,12 @@ fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResul
     };
     let rest = line[scanner.at()..].trim();
     let is_more = !rest.is_empty() && !rest.starts_with(';');
-    if kind == EventType::Invoke && process != Process::Nemesis && is_more {
+    // Only the beginning of a result such as `Some(1)` is EDN.
+    let after = line[scanner.at()..].trim_start_matches(',');
+    let is_cut = kind == EventType::Ok && after.starts_with(|it: char| !it.is_whitespace());
+    if (kind == EventType::Invoke || is_cut) && process != Process::Nemesis && is_more {
         let (field, found) = ("value".to_owned(), "more than one".to_owned());
-        let expected = "one value in an invocation, such as [key value]";
+        let expected = "one value of EDN, such as [key value]";
         return Err((at, ReadErrorKind::WrongType { field, expected, found }));
     }
     let mut error = Scanner::new(rest);

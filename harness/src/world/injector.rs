@@ -69,6 +69,8 @@ pub(super) struct Injector {
     pub(super) unit: &'static str,
     /// The number of affected messages when the current fault of each kind began.
     pub(super) before: BTreeMap<&'static str, u64>,
+    /// The nodes whose clocks were reset while they did not run.
+    pub(super) late_resets: Vec<NodeId>,
     pub(super) status_source: Arc<StatusSource>,
     /// To the interpreter, if it still listens.
     pub(super) events: Sender<WorldEvent>,
@@ -161,7 +163,10 @@ impl FaultActions for Injector {
 
     async fn resume(&mut self) -> FaultOutcome {
         let all = self.members();
-        outcome_of(&self.events, self.cluster.set_paused(&all, false).await, "no node is paused")
+        let resumed = self.cluster.set_paused(&all, false).await;
+        let late = self.late_resets.drain(..).filter(|node| resumed.nodes.contains(node));
+        join_all(late.map(|node| self.status_source.set_clock(node, ClockFault::Reset))).await;
+        outcome_of(&self.events, resumed, "no node is paused")
     }
 
     async fn partition(&mut self, grudge: &Grudge) -> FaultOutcome {
@@ -192,22 +197,23 @@ impl FaultActions for Injector {
         proved(&self.events, value)
     }
 
-    /// The outcome omits nodes that are down or paused. Those get only resets, which they apply
-    /// when they resume.
+    /// Nodes that are down or paused get only resets, which take effect when they run again.
     async fn set_clocks(&mut self, nodes: &[NodeId], fault: ClockFault) -> FaultOutcome {
         if let Some(faults) = self.remote() {
             let done = faults.set_clocks(nodes, fault).await;
             return proved(&self.events, done.map(|()| nodes_json(nodes)));
         }
         let (mut nodes, running) = (nodes.to_vec(), self.cluster.running());
-        nodes.retain(|node| fault == ClockFault::Reset || running.contains(node));
-        if nodes.is_empty() {
+        let idle = nodes.extract_if(.., |node| !running.contains(node));
+        let mut set: Vec<NodeId> = idle.filter(|_| fault == ClockFault::Reset).collect();
+        self.late_resets.extend(&set);
+        if nodes.is_empty() && set.is_empty() {
             return FaultOutcome::Skipped("the node is not running".into());
         }
         let requests = nodes.iter().map(|node| self.status_source.set_clock(*node, fault));
         let requests = join_all(requests).await;
-        let set: Vec<NodeId> =
-            nodes.iter().zip(requests).filter(|(_, set)| *set).map(|(node, _)| *node).collect();
+        set.extend(nodes.iter().zip(requests).filter(|(_, set)| *set).map(|(node, _)| *node));
+        set.sort_unstable();
         if set.is_empty() {
             return FaultOutcome::Indeterminate("no node answered".into());
         }

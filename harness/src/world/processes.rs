@@ -165,7 +165,9 @@ impl Processes {
         let remote = self.remote_faults.take().map(|faults| Network::Remote(Box::new(faults)));
         let network = remote.or(self.links.clone().map(Network::Local));
         let (unit, before, events) = (self.unit(), BTreeMap::new(), self.threads.sender.clone());
-        let injector = Injector { cluster, network, unit, before, status_source, events };
+        let late_resets = Vec::new();
+        let injector =
+            Injector { cluster, network, unit, before, late_resets, status_source, events };
         let (sender, commands) = mpsc::unbounded_channel();
         self.threads.runtime.spawn(injector.run(commands, exits));
         self.injector = Some(sender);

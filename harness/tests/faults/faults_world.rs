@@ -119,13 +119,16 @@ fn messages_are_shaped(world: &mut Processes) {
     assert_eq!(read(world, 2), json!(3));
 }
 
-/// Nodes are notified of the errors of their clocks, and when these end.
+/// Nodes are notified of the errors of their clocks, and when these end, even during a pause.
 fn clocks_are_wrong(world: &mut Processes, folder: &Path) {
     let one = Aim::Nodes(vec![NodeId(2)]);
     let fast = Clock { aim: one, clock: ClockFault::Jump { by_ms: 60_000 } }.into();
     assert_eq!(inject(world, &fast), Ok(json!(["n2"])));
     assert_eq!(read(world, 2), json!(3), "a leader is one whatever the time");
+    inject(world, &Pause { aim: Aim::Nodes(vec![NodeId(2)]) }.into()).unwrap();
     assert_eq!(inject(world, &Action::End(FaultKind::Clock)), Ok(json!(["n1", "n2", "n3"])));
+    inject(world, &Action::End(FaultKind::Pause)).unwrap();
+    assert_eq!(read(world, 2), json!(3));
     let log = std::fs::read_to_string(folder.join("nodes/n2/stderr.log")).unwrap();
     assert!(log.contains("60000") && log.contains("Reset"), "{log}");
 }
