@@ -51,6 +51,8 @@ fn lists(group: &KeyGroup<'_>) -> Option<Vec<(OpIndex, Name, Value)>> {
         };
         for event in [Some(op.invoke), op.complete].into_iter().flatten() {
             let value = match (name.as_str(), event.kind()) {
+                // Pieces are strings, even if the text was a keyword or a symbol.
+                ("append", _) if let Some(text) = event.value().as_str() => Value::str(text),
                 ("append", _) => event.value().clone(),
                 ("read", EventType::Ok) | ("write", EventType::Invoke) => {
                     pieces.split(event.value())?

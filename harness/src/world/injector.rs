@@ -148,6 +148,7 @@ impl FaultActions for Injector {
 
     async fn start_stopped(&mut self) -> FaultOutcome {
         let started = self.cluster.start_stopped().await;
+        self.late_resets.retain(|node| !started.nodes.contains(node));
         if let Some(faults) = self.remote()
             && let Err(error) = faults.prove(&started.nodes).await
         {

@@ -208,8 +208,11 @@ fn parse(line: &str) -> Result<Reply, CommandError> {
         CommandError::InvalidAnswer(shorten(line), secret::mask(&error.to_string()))
     })?;
     reply.fields.get_mut("error").into_iter().for_each(secret::mask_error);
-    if line.as_bytes().split(|it| !it.is_ascii_digit()).any(|digits| digits.len() >= 19) {
-        reply.exact = Value::from_json(line).and_then(|it| it.get("value").cloned());
+    let is_long = |text: &str| text.split(|it: char| !it.is_ascii_digit()).any(|it| it.len() >= 19);
+    if is_long(line) {
+        // Other fields must not decide how a value is recorded.
+        let value = Value::from_json(line).and_then(|it| it.get("value").cloned());
+        reply.exact = value.filter(|it| is_long(&it.to_string()));
     }
     Ok(reply)
 }
@@ -480,6 +483,8 @@ mod tests {
                 completion("register", &invocation, &invocation, parse(line).unwrap()).unwrap();
             assert_eq!((done.kind, done.value), (kind, json(value)), "{line}");
         }
+        let traced = r#"{"type":"ok","value":0.10000000000000001,"trace":9223372036854775807}"#;
+        assert_eq!(parse(traced).unwrap().exact, None);
         for (workload, f) in [("unique-ids", "generate"), ("once", "request")] {
             let large = parse(r#"{"type":"ok","value":[18446744073709551617]}"#).unwrap();
             let id = completion(workload, &Invocation::new(f), &Invocation::new(f), large);
