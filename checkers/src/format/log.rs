@@ -203,6 +203,14 @@ fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResul
         let expected = "one value of EDN, such as [key value]";
         return Err((at, ReadErrorKind::WrongType { field, expected, found }));
     }
+    // Threads that print at once may join their lines, and so change the first value.
+    let is_type = |word: &str| matches!(word.trim_prefix(':'), "invoke" | "ok" | "fail" | "info");
+    let has_event = rest.split_whitespace().rev().skip(2).any(is_type);
+    if kind == EventType::Ok && process != Process::Nemesis && has_event {
+        let (field, found) = ("value".to_owned(), "another event after it".to_owned());
+        let expected = "one event on each line";
+        return Err((at, ReadErrorKind::WrongType { field, expected, found }));
+    }
     let mut error = Scanner::new(rest);
     let error = match (error.next(), error.peek()) {
         // Java prints `null` for an exception without a message.

@@ -46,12 +46,17 @@ fn lists(group: &KeyGroup<'_>) -> Option<Vec<(OpIndex, Name, Value)>> {
     let mut events = Vec::new();
     for op in group.ops() {
         let name = names.iter().find(|name| name.as_str() == op.verb())?;
+        let is_name = matches!(op.input(), Value::Keyword(_) | Value::Symbol(_));
         let is_other = |it: &Value| {
             it.as_str().is_some() && it != op.input() || matches!(it.as_list(), Some([_, ..]))
         };
         for event in [Some(op.invoke), op.complete].into_iter().flatten() {
             let value = match (name.as_str(), event.kind()) {
-                // Pieces are strings, even if the text was a keyword or a symbol.
+                // Pieces are strings, even if the text was a keyword or a symbol. A result such as
+                // `[:a false]` would then no longer repeat its argument.
+                ("append", EventType::Ok) if is_name && let Some(done) = success(&op) => {
+                    Value::Bool(done)
+                }
                 ("append", _) if let Some(text) = event.value().as_str() => Value::str(text),
                 ("append", _) => event.value().clone(),
                 ("read", EventType::Ok) | ("write", EventType::Invoke) => {
