@@ -194,21 +194,10 @@ fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResul
         value => value?,
     };
     let rest = line[scanner.at()..].trim();
-    let is_more = !rest.is_empty() && !rest.starts_with(';');
-    // Only the beginning of a result such as `Some(1)` is EDN.
-    let after = line[scanner.at()..].trim_start_matches(',');
-    let is_cut = kind == EventType::Ok && after.starts_with(|it: char| !it.is_whitespace());
-    if (kind == EventType::Invoke || is_cut) && process != Process::Nemesis && is_more {
-        let (field, found) = ("value".to_owned(), "more than one".to_owned());
-        let expected = "one value of EDN, such as [key value]";
-        return Err((at, ReadErrorKind::WrongType { field, expected, found }));
-    }
-    // Threads that print at once may join their lines, and so change the first value.
-    let is_type = |word: &str| matches!(word.trim_prefix(':'), "invoke" | "ok" | "fail" | "info");
-    let has_event = rest.split_whitespace().rev().skip(2).any(is_type);
-    if kind == EventType::Ok && process != Process::Nemesis && has_event {
-        let (field, found) = ("value".to_owned(), "another event after it".to_owned());
-        let expected = "one event on each line";
+    if let Some((expected, found)) =
+        surplus(kind, &line[scanner.at()..]).filter(|_| process != Process::Nemesis)
+    {
+        let (field, found) = ("value".to_owned(), found.to_owned());
         return Err((at, ReadErrorKind::WrongType { field, expected, found }));
     }
     let mut error = Scanner::new(rest);
@@ -218,6 +207,25 @@ fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResul
         _ => Some(Value::str(rest)),
     };
     Ok((Draft { process: Some(process), value, error, ..Draft::new(at, kind, f) }, scanner.at()))
+}
+
+/// Returns what was expected and what was found, if the text `after` a value cannot be an error.
+fn surplus(kind: EventType, after: &str) -> Option<(&'static str, &'static str)> {
+    let is_more = !after.trim().is_empty() && !after.trim().starts_with(';');
+    // Only the beginning of a result such as `Some(1)` is EDN.
+    let is_cut = after.trim_start_matches(',').starts_with(|it: char| !it.is_whitespace());
+    // Threads that print at once may join their lines, and so change the first value.
+    let is_type = |word: &str| matches!(word.trim_prefix(':'), "invoke" | "ok" | "fail" | "info");
+    match kind {
+        EventType::Invoke if is_more => {
+            Some(("one value of EDN, such as [key value]", "more than one"))
+        }
+        EventType::Ok if is_more && is_cut => Some(("one value of EDN", "text attached to it")),
+        EventType::Ok if after.split_whitespace().rev().skip(2).any(is_type) => {
+            Some(("one event on each line", "another event after it"))
+        }
+        _ => None,
+    }
 }
 
 /// Interprets the two conventions of the log. Returns whether it assumed a refusal.

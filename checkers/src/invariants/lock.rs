@@ -33,7 +33,8 @@ use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::collections::{BTreeMap, BTreeSet};
 
-const TWO_NAMES: &str = "a client held a lock under two names; give each holder its own process";
+const TWO_NAMES: &str =
+    "shows that a process held a lock under two names; give each holder its own process";
 
 /// The time during which a client holds a lock.
 #[derive(Clone, Copy)]
@@ -118,8 +119,8 @@ pub fn check(history: &History) -> CheckerReport {
         let (f, at) = (op.f(), op.invoke.index);
         findings.undecided(|| format!("the `{f}` at event {at} does not have the key of its lock"));
     }
-    if has_two_names(history) {
-        findings.undecided(|| TWO_NAMES.into());
+    if let Some(op) = outdated_release(history) {
+        findings.undecided(|| format!("the release at event {} {TWO_NAMES}", op.invoke.index));
     }
     let (mut held, shared) = (0, SharedFacts::default());
     let mut with_two_holders: BTreeSet<Option<&Value>> = BTreeSet::new();
@@ -166,13 +167,13 @@ pub fn check(history: &History) -> CheckerReport {
     findings.report(held, "no lock was ever acquired")
 }
 
-/// Checks whether a process releases a hold after it has got the same lock with another value.
-fn has_two_names(history: &History) -> bool {
+/// Returns a release of a hold whose process has since got the same lock with another value.
+fn outdated_release(history: &History) -> Option<OpView<'_>> {
     let (mut names, mut earlier) = (BTreeMap::new(), BTreeSet::new());
-    history.ops().any(|op| {
+    history.ops().find(|op| {
         let (own, name) = ((op.key(), op.original_process()), op.input());
         if op.f().as_str() == "acquire" {
-            let old = is_granted(&op).then(|| names.insert(own, name)).flatten();
+            let old = is_granted(op).then(|| names.insert(own, name)).flatten();
             earlier.extend(old.map(|old| (own, old)));
             earlier.remove(&(own, name));
         } else if op.f().as_str() == "release" {

@@ -209,13 +209,13 @@ fn jepsen_history(folder: &Path) -> Option<PathBuf> {
 /// etcd's robustness tests. Returns `None` if it has neither.
 fn read_folder(folder: &Path) -> Result<Option<ParsedHistory>> {
     // Without one of the files, the others would show anomalies, or hide them.
+    let reports = etcd_files(folder)?;
     for extension in ["bz2", "gz", "xz", "zst"] {
         let logs = numbered::<u64>(folder, "T", &format!(".log.{extension}"))?.into_iter();
-        let reports =
-            etcd_files::<u64>(folder)?.into_iter().map(|it| it.1.with_added_extension(extension));
-        let mut packed = logs.map(|it| it.1).chain(reports);
+        let parts = reports.iter().map(|it| it.1.with_added_extension(extension));
+        let mut packed = logs.map(|it| it.1).chain(parts);
         if let Some(file) = packed.find(|it| it.exists() && !it.with_extension("").exists()) {
-            return Err(usage_error(format!("{}: unpack it first", file.display())));
+            return Err(usage_error(format!("{} is compressed; unpack it first", file.display())));
         }
     }
     let logs = numbered(folder, "T", ".log")?;
@@ -233,7 +233,7 @@ fn read_folder(folder: &Path) -> Result<Option<ParsedHistory>> {
         matches!(error, Some(io::ErrorKind::NotFound | io::ErrorKind::NotADirectory))
             && path.parent().is_some_and(Path::exists)
     };
-    let mut files = etcd_files(folder)?.into_iter().filter(|(_, path)| !is_absent(path)).peekable();
+    let mut files = reports.into_iter().filter(|(_, path)| !is_absent(path)).peekable();
     if files.peek().is_none() {
         return Ok(None);
     }
