@@ -188,7 +188,9 @@ fn wrapped_values(history: &History) -> Option<String> {
     let strip = linearizable::strip_any(pieces);
     for result in history.ops().flat_map(found).chain(polled_values(history)) {
         let own = result.as_items().filter(|_| may_list).unwrap_or(from_ref(result));
-        let is_stored = own.iter().chain([result]).any(|it| stored.contains(it));
+        // An appended keyword is read as a string.
+        let is_stored = own.iter().chain([result]).any(|it| stored.contains(it))
+            || result.as_str().and_then(&strip) == Some("");
         let is_piece = has_appends && matches!(own, [one] if one.as_str().is_some());
         if is_stored && !is_piece || result.as_str().and_then(&strip).and_then(&strip).is_some() {
             return None;

@@ -6,6 +6,7 @@
 use crate::history::{EventType, OpView};
 use crate::linearizable::describe::main_value;
 use crate::orders::events::OrderEvent;
+use crate::value::Value;
 use serde::Serialize;
 use serde_json::{Map, Value as Json};
 
@@ -158,8 +159,13 @@ pub struct Saga {
 }
 
 impl Evidence {
+    /// Returns this evidence with a value of a key as its [`subject`](Self::subject).
+    pub(crate) fn about(self, key: Option<&Value>, value: &Value) -> Evidence {
+        Evidence { subject: Some((key.map_or_default(Json::from), value.into())), ..self }
+    }
+
     /// Returns operations on one key that contradict each other, as evidence.
-    pub(crate) fn of_operations(key: Option<&crate::value::Value>, ops: &[OpView<'_>]) -> Evidence {
+    pub(crate) fn of_operations(key: Option<&Value>, ops: &[OpView<'_>]) -> Evidence {
         let operations = ops.iter().map(Operation::from).collect();
         Evidence { key: key.map(Json::from), operations, ..Evidence::default() }
     }

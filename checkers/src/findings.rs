@@ -151,10 +151,7 @@ impl Findings {
         ops: impl IntoIterator<Item = OpView<'a>>,
         explain: impl FnOnce() -> String,
     ) {
-        self.add_with(kind, || {
-            let subject = Some((key.map_or(Json::Null, Json::from), Json::from(value)));
-            (explain(), events(ops), Evidence { subject, ..Evidence::default() })
-        });
+        self.add_with(kind, || (explain(), events(ops), Evidence::default().about(key, value)));
     }
 
     /// Adds an anomaly of this type. `show` returns its explanation, its events and further

@@ -217,8 +217,7 @@ fn elements<'a>(
             let Some(all) = appends.get(&(op.key(), element)) else {
                 let text = format!("contains {element}, which no append can have added");
                 let mut anomaly = wrong("thin-air-read", text);
-                anomaly.evidence.subject =
-                    Some((op.key().map_or_default(Into::into), element.into()));
+                anomaly.evidence = anomaly.evidence.about(op.key(), element);
                 return Err(anomaly);
             };
             let count = *seen.entry(all[0].position).and_modify(|it| *it += 1).or_insert(1);

@@ -152,8 +152,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
             let Some(append) = appends.get(element) else {
                 let text = format!("contains {element}, which was never appended");
                 let mut anomaly = wrong("thin-air-read", &[read], &text)?;
-                anomaly.evidence.subject =
-                    Some((context.group.key.map_or_default(Into::into), element.into()));
+                anomaly.evidence = anomaly.evidence.about(context.group.key, element);
                 return Some(anomaly);
             };
             if outcome(append) == EventType::Fail {

@@ -109,8 +109,9 @@ fn partial(
         {
             return None;
         }
-        let step =
-            unbalanced(order, counts).or(FINAL_STEPS.into_iter().find(|it| count(it) > 0))?;
+        let mut finals = FINAL_STEPS.into_iter().zip(["charge", "reserve"]);
+        let kept = finals.find(|(step, held)| count(step) > 0 && order.amount(held) != Some(0));
+        let step = unbalanced(order, counts).or(kept.map(|it| it.0))?;
         let what = format!("was {}, but there is no such order", done(step));
         return Some(violation("orphan-effect", id, order, &what));
     }

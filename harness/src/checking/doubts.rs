@@ -166,14 +166,18 @@ pub(super) fn doubt(
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
         found.extend_from_slice(&certain.anomaly_types);
         // Later readings combine the earlier ones, so they excuse more.
-        remains = without_positions(&reading, &certain);
+        let is_aligned = reading.events().len() == history.events().len();
+        // The explanation of a counter sums up changes that it does not name.
+        let is_summed = objects.contains(&ModelKind::Counter) && is_aligned;
+        let has_refusals = is_summed && history.ops().any(|op| has_other_outcome(&reading, &op));
+        remains = without_positions(&reading, &certain, has_refusals);
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in verdict.anomalies.iter_mut().filter(|it| it.kind != NODE_DIED) {
             // A second effect is wrong whichever attempts succeeded, and any release ends a hold.
             let matters =
                 |op: &OpView<'_>| op.verb() != "release" && has_other_outcome(&reading, op);
             let has_refusal = anomaly.kind != "duplicate-effect"
-                && reading.events().len() == history.events().len()
+                && is_aligned
                 && history.ops_at(&anomaly.ops).iter().any(matters);
             anomaly.evidence.doubted |= has_refusal || !remaining.has(history, anomaly);
         }
@@ -285,7 +289,7 @@ pub(super) fn substitute(
 
 /// Describes the violation that remains in a reading. A reading has other indices than the file, so
 /// a finding that names an event or a transaction is replaced by its type.
-fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
+fn without_positions(reading: &History, certain: &Verdict, has_refusals: bool) -> Option<String> {
     let first = certain.anomalies.first()?;
     let is_assumed = |op: &OpView<'_>| op.complete.is_some_and(EventView::is_synthetic);
     let is_old_list = |op: &OpView<'_>| {
@@ -300,7 +304,11 @@ fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
     let what =
         if names_event { format!("{}. See it with `--minimal -`.", first.kind) } else { finding };
     let has_assumed = !names_event && reading.ops().any(|op| is_assumed(&op));
-    Some(format!("The violation that remains{}: {what}", if has_assumed { ASSUMED } else { "" }))
+    let refused = if has_refusals { " if some results mean a refusal" } else { "" };
+    Some(format!(
+        "The violation that remains{}: {what}",
+        if has_assumed { ASSUMED } else { refused }
+    ))
 }
 
 /// Returns why the guess of these `objects` may be too narrow in any reading.

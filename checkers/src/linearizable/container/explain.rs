@@ -106,8 +106,8 @@ fn order(
         return ("lost", calls, text);
     }
     let text = format!(
-        "{one} was added to the {kind} before {other}, because {added} before {} began. But \
-         {other} was the next item first, because {} had ended before {} began.",
+        "{one} was added to the {kind} before {other}, but {other} was the next item first. That \
+         is because {added} before {} began, and {} had ended before {} began.",
         words(second.add),
         words(second.found.0),
         words(if first.take_after > first.seen_after { first.take } else { first.found.1 }),

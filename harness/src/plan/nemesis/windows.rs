@@ -209,7 +209,7 @@ impl Open {
 }
 
 /// Returns the nodes that a value lists, or has as keys. A word without digits may be a choice or a
-/// status, and a number beside a text may be a duration.
+/// status, and a number with a unit or beside a text may be a duration.
 fn named(value: &Value) -> BTreeSet<String> {
     // A map of lists is a partition, which ends as a whole.
     let keys = value.as_map().unwrap_or_default().iter();
@@ -217,7 +217,8 @@ fn named(value: &Value) -> BTreeSet<String> {
     let items = value.as_items().unwrap_or(std::slice::from_ref(value));
     let is_name = |it: &&Value| it.as_str().is_some() || items.iter().all(Value::is_number);
     let names = items.iter().chain(keys).filter(is_name).map(text::plain);
-    names.filter(|it| it.contains(char::is_numeric) && !it.contains(' ')).collect()
+    let has_unit = |it: &str| it.starts_with(char::is_numeric) && it.ends_with(char::is_alphabetic);
+    names.filter(|it| it.contains(char::is_numeric) && !it.contains(' ') && !has_unit(it)).collect()
 }
 
 /// Returns the faults of a tool that records no outcomes. Like Jepsen, it may record each action
@@ -431,6 +432,7 @@ mod tests {
         let twice =
             r#"kill:["n1","n2"] start:"n1" start:{"n1":1} start:"n2" start:{"n2":1} stop-db"#;
         assert_eq!(spans(twice), ["kill 0-4"]);
+        assert_eq!(spans(r#"start-x:"2s" start-x:"1s" stop-x:"1s" stop-db"#), ["x 0-2"]);
         assert_eq!(spans("pause:1 kill:1 start:1"), ["pause 0-1", "kill 1-2"]);
         assert_eq!(
             spans("kill:1 kill:2 start:1 stop-db start:1 start:2"),
