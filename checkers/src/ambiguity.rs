@@ -217,6 +217,12 @@ fn wrapped_values(history: &History) -> Option<String> {
         Some((item, word.copied().cloned().or_else(|| ends.find_map(piece))?))
     });
     let (item, value) = wrapped.nth(usize::from(!has_texts))?;
+    if item.kind() != value.kind() && item.as_str().is_some() && item.as_str() == value.as_str() {
+        let (read, stored) = (item.kind(), value.kind());
+        return Some(format!(
+            "{item} was stored as {stored}, but read as {read}. Record both alike"
+        ));
+    }
     let joined = format!("contains {value}. Record each append with its separator");
     let why = if has_texts { joined } else { format!("may mean {value}") };
     let advice = "Decode texts, and record the values of the rows";

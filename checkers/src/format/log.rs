@@ -214,14 +214,21 @@ fn surplus(kind: EventType, after: &str) -> Option<(&'static str, &'static str)>
     let is_more = !after.trim().is_empty() && !after.trim().starts_with(';');
     // Only the beginning of a result such as `Some(1)` is EDN.
     let is_cut = after.trim_start_matches(',').starts_with(|it: char| !it.is_whitespace());
-    // Threads that print at once may join their lines, and so change the first value.
-    let is_type = |word: &str| matches!(word.trim_prefix(':'), "invoke" | "ok" | "fail" | "info");
+    // Threads that print at once may join their lines, and so change the first value. An error is
+    // free text, so there, only keywords after the number of a process show another event.
+    let is_event = |[process, own, f, _]: &[&str; 4]| {
+        matches!(own.trim_prefix(':'), "invoke" | "ok" | "fail" | "info")
+            && process.ends_with(char::is_numeric)
+            && (kind == EventType::Ok || own.starts_with(':') && f.starts_with(':'))
+    };
+    let words = || Vec::from_iter(["0"].into_iter().chain(after.split_whitespace()));
+    let is_plain = is_more && !after.trim().starts_with(['"', '[', '{']);
     match kind {
         EventType::Invoke if is_more => {
             Some(("one value of EDN, such as [key value]", "more than one"))
         }
         EventType::Ok if is_more && is_cut => Some(("one value of EDN", "text attached to it")),
-        EventType::Ok if after.split_whitespace().rev().skip(2).any(is_type) => {
+        _ if is_plain && words().array_windows().any(is_event) => {
             Some(("one event on each line", "another event after it"))
         }
         _ => None,

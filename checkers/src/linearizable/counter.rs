@@ -56,8 +56,10 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     {
         let note = format!(" Each step adds {unit}, so a larger addition counts as several steps.");
         let note = if matches!(shape, Some((_, true))) { note } else { String::new() };
-        let from = start.map(|it| format!(" The steps count from {it}, the first addition."));
-        let anomaly = explain(context, &calls, &why, &(note + &from.unwrap_or_default()));
+        let from =
+            start.map_or_default(|it| format!("The steps count from {it}, the first addition: "));
+        let mut anomaly = explain(context, &calls, &why, &note);
+        anomaly.explanation.insert_str(0, &from);
         return Ok(decided(Algorithm::Levels, Some(anomaly)));
     }
     // Levels ignore deadlines, so with these, they can only find violations.

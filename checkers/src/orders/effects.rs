@@ -93,6 +93,12 @@ fn partial(
     counts: &BTreeMap<&str, usize>,
 ) -> Option<Violation> {
     let count = |step: &str| counts.get(step).copied().unwrap_or(0);
+    let accepted = || order.effects.iter().filter(|it| it.refused.is_none());
+    // Only a compensation that gives the amount back can undo a final step.
+    let changes = |service| accepted().filter(move |it| it.service == service);
+    let keeps = |service| changes(service).map(|it| i128::from(it.change)).sum::<i128>() < 0;
+    let kept =
+        || Some(accepted().find(|it| FINAL_STEPS.contains(&it.step) && keeps(it.service))?.step);
     if let Some(book) = facts.book
         && order.last.is_none()
     {
@@ -109,9 +115,7 @@ fn partial(
         {
             return None;
         }
-        let mut finals = FINAL_STEPS.into_iter().zip(["charge", "reserve"]);
-        let kept = finals.find(|(step, held)| count(step) > 0 && order.amount(held) != Some(0));
-        let step = unbalanced(order, counts).or(kept.map(|it| it.0))?;
+        let step = unbalanced(order, counts).or(kept())?;
         let what = format!("was {}, but there is no such order", done(step));
         return Some(violation("orphan-effect", id, order, &what));
     }
@@ -135,17 +139,11 @@ fn partial(
         };
         return Some(violation(kind, id, order, &what));
     }
-    let mut accepted = order.effects.iter().filter(|it| it.refused.is_none());
     if last != Stage::Confirmed {
-        // Only a compensation that gives the amount back can undo a final step.
-        let changes = |service| accepted.clone().filter(move |it| it.service == service);
-        let keeps = |service| changes(service).map(|it| i128::from(it.change)).sum::<i128>() < 0;
-        let kept =
-            accepted.clone().find(|it| FINAL_STEPS.contains(&it.step) && keeps(it.service))?;
-        let what = format!("is {}, but it was {}", last.name(), done(kept.step));
+        let what = format!("is {}, but it was {}", last.name(), done(kept()?));
         return Some(violation("leftover-effect", id, order, &what));
     }
-    let other = accepted.find(|it| is_misplaced(facts, order, it))?;
+    let other = accepted().find(|it| is_misplaced(facts, order, it))?;
     let what = format!("is confirmed, but {} was {} instead", other.account, done(other.step));
     Some(violation("missing-effect", id, order, &what))
 }

@@ -44,6 +44,7 @@ const CUT: &str = "The last line may be cut off, and the history may be right wi
                    line is complete, end it with a line break";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
                       recorded, but another violation remains";
+const SUMS: &str = "The violation that remains: no choice of refusals explains the reads.";
 const ASSUMED: &str = " (initial values appear as operations before the history)";
 
 /// The types of anomaly that mean an effect without a cause. The refusal of a `cas` is one, too: it
@@ -121,6 +122,16 @@ pub(super) fn has_other_outcome(reading: &History, op: &OpView<'_>) -> bool {
     op.outcome == EventType::Ok && other.is_some_and(|it| it.outcome != EventType::Ok)
 }
 
+/// Checks whether a reading takes one of these operations for refused. Any release ends a hold.
+fn rests_on_refusal<'a>(
+    history: &History,
+    reading: &History,
+    ops: impl IntoIterator<Item = OpView<'a>>,
+) -> bool {
+    reading.events().len() == history.events().len()
+        && ops.into_iter().any(|op| op.verb() != "release" && has_other_outcome(reading, &op))
+}
+
 /// Checks whether the reading with this reason says nothing about a model. The weaker models of
 /// registers need only the order of each client, which ties do not change. See also [`is_serial`].
 pub(super) fn is_unaffected(model: Model, why: &str) -> bool {
@@ -166,19 +177,16 @@ pub(super) fn doubt(
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
         found.extend_from_slice(&certain.anomaly_types);
         // Later readings combine the earlier ones, so they excuse more.
-        let is_aligned = reading.events().len() == history.events().len();
-        // The explanation of a counter sums up changes that it does not name.
-        let is_summed = objects.contains(&ModelKind::Counter) && is_aligned;
-        let has_refusals = is_summed && history.ops().any(|op| has_other_outcome(&reading, &op));
-        remains = without_positions(&reading, &certain, has_refusals);
+        // The explanation of a counter sums up its changes, and so holds only in one reading.
+        let is_summed = objects.contains(&ModelKind::Counter)
+            && rests_on_refusal(history, &reading, history.ops());
+        remains =
+            is_summed.then(|| SUMS.to_owned()).or_else(|| without_positions(&reading, &certain));
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in verdict.anomalies.iter_mut().filter(|it| it.kind != NODE_DIED) {
-            // A second effect is wrong whichever attempts succeeded, and any release ends a hold.
-            let matters =
-                |op: &OpView<'_>| op.verb() != "release" && has_other_outcome(&reading, op);
+            // A second effect is wrong whichever attempts succeeded.
             let has_refusal = anomaly.kind != "duplicate-effect"
-                && is_aligned
-                && history.ops_at(&anomaly.ops).iter().any(matters);
+                && rests_on_refusal(history, &reading, history.ops_at(&anomaly.ops));
             anomaly.evidence.doubted |= has_refusal || !remaining.has(history, anomaly);
         }
         let is_unrelated = |it: &Anomaly| it.evidence.doubted && !remaining.blames(history, it);
@@ -274,7 +282,7 @@ fn is_repeat(kind: &str) -> bool {
     matches!(kind, "G1a" | "G1b" | "dirty-update" | "no-order")
 }
 
-/// Returns what to show instead of an effect without a cause, if a reading has another violation.
+/// Returns what to show instead of an anomaly that a reading excuses, if it has another one.
 pub(super) fn substitute(
     history: &History,
     found: &Anomaly,
@@ -283,13 +291,15 @@ pub(super) fn substitute(
 ) -> Option<Anomaly> {
     let remaining = Remaining::new(reading, slice::from_ref(&other.kind), slice::from_ref(other));
     let why = format!("An anomaly {} {PARTLY}: {}.", found.kind, other.kind);
-    (UNCAUSED.contains(&found.kind.as_str()) && !remaining.has(history, found))
+    let is_refused = found.kind != "duplicate-effect"
+        && rests_on_refusal(history, reading, history.ops_at(&found.ops));
+    (is_refused || UNCAUSED.contains(&found.kind.as_str()) && !remaining.has(history, found))
         .then(|| Anomaly::of(&other.checker, &other.kind, why, Vec::new()))
 }
 
 /// Describes the violation that remains in a reading. A reading has other indices than the file, so
 /// a finding that names an event or a transaction is replaced by its type.
-fn without_positions(reading: &History, certain: &Verdict, has_refusals: bool) -> Option<String> {
+fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
     let first = certain.anomalies.first()?;
     let is_assumed = |op: &OpView<'_>| op.complete.is_some_and(EventView::is_synthetic);
     let is_old_list = |op: &OpView<'_>| {
@@ -304,11 +314,7 @@ fn without_positions(reading: &History, certain: &Verdict, has_refusals: bool) -
     let what =
         if names_event { format!("{}. See it with `--minimal -`.", first.kind) } else { finding };
     let has_assumed = !names_event && reading.ops().any(|op| is_assumed(&op));
-    let refused = if has_refusals { " if some results mean a refusal" } else { "" };
-    Some(format!(
-        "The violation that remains{}: {what}",
-        if has_assumed { ASSUMED } else { refused }
-    ))
+    Some(format!("The violation that remains{}: {what}", if has_assumed { ASSUMED } else { "" }))
 }
 
 /// Returns why the guess of these `objects` may be too narrow in any reading.

@@ -49,6 +49,18 @@ fn effect_without_cause(path: &Path) {
 }
 
 #[test]
+fn compare_blames_no_add_that_may_have_been_refused() {
+    let bench = tempfile::tempdir().unwrap();
+    let ops = [("add 2", "\"error\""), ("add 1", "1"), ("add 3", "3"), ("read nil", "[1]")];
+    let lines = ops.map(|(call, result)| {
+        format!("0 invoke {call}\n0 ok {} {result}\n", call.split(' ').next().unwrap())
+    });
+    fs::write(bench.path().join("h.log"), lines.concat()).unwrap();
+    let said = String::from_utf8(quorate(bench.path(), &["compare", "h.log"]).stdout).unwrap();
+    assert!(said.contains("another violation") && !said.contains("add 2"), "{said}");
+}
+
+#[test]
 fn compare_and_show_take_an_initial_value_and_a_format() {
     let bench = tempfile::tempdir().unwrap();
     write(&bench.path().join("h.csv"), &[(0, "read", "x", json!(7)), (0, "write", "x", json!(1))]);
