@@ -11,7 +11,7 @@ use crate::value::Value;
 use crate::verdict::Anomaly;
 use crate::{linearizable, recovery};
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::slice::from_ref;
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
@@ -27,6 +27,7 @@ const SELECTS: [&str; 3] = ["contains", "delete", "remove"];
 /// The names of operations that usually have a value, besides [`ADDS`] and [`ASKS`]. These are not
 /// verbs, because `inc` and `delete` need no value, unlike `add` and `write`.
 const WITH_VALUES: &str = "contains deq echo enq get offer put r remove set take w write";
+const ALIKE: &str = "Record both alike";
 const BATCHES: &str = "A list may be a batch. Record each item as an operation with an invocation";
 /// The reason for [`History::without_open_clears`].
 pub const CLEARS: &str = "A transaction without a result writes null, and the history may be right \
@@ -200,27 +201,37 @@ fn wrapped_values(history: &History) -> Option<String> {
         let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
         items.extend(own.iter().filter(|it| !is_stored && !is_blank(it) && !is_plain(it)));
     }
+    let is_bit = |it: &Value| matches!(it, Value::Int(0 | 1));
+    let has_booleans = !stored.is_empty() && stored.iter().all(|it| matches!(it, Value::Bool(_)));
+    if has_booleans && history.ops().flat_map(found).any(is_bit) {
+        return Some(format!("Booleans were stored, but 0 or 1 was read. {ALIKE}"));
+    }
     let initial: BTreeSet<_> = history.initial_items().collect();
     items.retain(|it| *it != history.initial() && !initial.contains(it));
     // A driver wraps all results, so a sample is enough.
     let sample = items.iter().step_by(items.len().checked_sub(1)? / 20 + 1);
     let is_alike =
         |it: &&&Value| !is_blank(it) && stored.first().is_some_and(|one| one.kind() == it.kind());
+    // The fields of a map may come back in any order.
+    let sorted = |words: &[String]| BinaryHeap::from(words.to_vec()).into_sorted_vec();
+    let name = |it: &Value| if it.as_map().is_some() { sorted(&words(it)) } else { words(it) };
     let stored: BTreeMap<_, _> =
-        initial.iter().filter(is_alike).chain(&stored).map(|it| (words(it), *it)).collect();
+        initial.iter().filter(is_alike).chain(&stored).map(|it| (name(it), *it)).collect();
+    let find = |it: &[String]| {
+        stored.get(it).or_else(|| stored.get(&sorted(it)).filter(|it| it.as_map().is_some()))
+    };
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
     let mut wrapped = sample.filter_map(|&item| {
         let (all, text) = (words(item), key_text(item) + " ");
-        let word = lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| stored.get(it));
+        let word = lengths.iter().flat_map(|it| all.windows(*it)).find_map(find);
         let piece = |(end, _)| Some(Value::str(&text[strip(text.get(..end)?)?.len()..end]));
         let mut ends = text.rmatch_indices(|it: char| !it.is_alphanumeric()).take(ENDS_MAX);
         Some((item, word.copied().cloned().or_else(|| ends.find_map(piece))?))
     });
     let (item, value) = wrapped.nth(usize::from(!has_texts))?;
-    if item.kind() != value.kind() && item.as_str().is_some() && item.as_str() == value.as_str() {
-        let (read, stored) = (item.kind(), value.kind());
+    if item.to_string() == value.to_string() {
         return Some(format!(
-            "{item} was stored as {stored}, but read as {read}. Record both alike"
+            "{item} was stored and read with different types, such as keyword and string. {ALIKE}"
         ));
     }
     let joined = format!("contains {value}. Record each append with its separator");

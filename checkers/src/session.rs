@@ -28,8 +28,8 @@
 //! *Values*: if a value was written twice, or the initial value was written (as `delete` does), a
 //! search chooses the write that each of its reads saw, for each guarantee separately. A read
 //! of a value that nobody wrote, or only its own session later, violates all guarantees. A crashed
-//! write counts as soon as a session has read it. A compare-and-set reads one version and writes
-//! the next; one that replaces a value by itself only reads.
+//! write counts as soon as a session has read it. A compare-and-set is a read and then a
+//! write; one that replaces a value by itself only reads.
 //!
 //! *Cost*: O(n) for the first two guarantees and O(n · sessions) for the others, in two passes.
 //! Memory is needed only for demands on versions that were not written in the order of their

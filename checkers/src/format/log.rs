@@ -194,9 +194,9 @@ fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResul
         value => value?,
     };
     let rest = line[scanner.at()..].trim();
-    if let Some((expected, found)) =
-        surplus(kind, &line[scanner.at()..]).filter(|_| process != Process::Nemesis)
-    {
+    // What follows the value of a fault is free text, like an error.
+    let role = if process == Process::Nemesis { EventType::Info } else { kind };
+    if let Some((expected, found)) = surplus(role, &line[scanner.at()..]) {
         let (field, found) = ("value".to_owned(), found.to_owned());
         return Err((at, ReadErrorKind::WrongType { field, expected, found }));
     }
@@ -215,20 +215,20 @@ fn surplus(kind: EventType, after: &str) -> Option<(&'static str, &'static str)>
     // Only the beginning of a result such as `Some(1)` is EDN.
     let is_cut = after.trim_start_matches(',').starts_with(|it: char| !it.is_whitespace());
     // Threads that print at once may join their lines, and so change the first value. An error is
-    // free text, so there, only keywords after the number of a process show another event.
+    // free text, so there, only keywords after a process show another event.
     let is_event = |[process, own, f, _]: &[&str; 4]| {
         matches!(own.trim_prefix(':'), "invoke" | "ok" | "fail" | "info")
-            && process.ends_with(char::is_numeric)
+            && (process.ends_with(char::is_numeric) || process.ends_with("nemesis"))
             && (kind == EventType::Ok || own.starts_with(':') && f.starts_with(':'))
     };
-    let words = || Vec::from_iter(["0"].into_iter().chain(after.split_whitespace()));
-    let is_plain = is_more && !after.trim().starts_with(['"', '[', '{']);
+    let unquoted = after.split('"').step_by(2).flat_map(str::split_whitespace);
+    let words = || Vec::from_iter(["0"].into_iter().chain(unquoted));
     match kind {
         EventType::Invoke if is_more => {
             Some(("one value of EDN, such as [key value]", "more than one"))
         }
         EventType::Ok if is_more && is_cut => Some(("one value of EDN", "text attached to it")),
-        _ if is_plain && words().array_windows().any(is_event) => {
+        _ if is_more && words().array_windows().any(is_event) => {
             Some(("one event on each line", "another event after it"))
         }
         _ => None,

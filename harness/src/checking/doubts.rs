@@ -44,7 +44,7 @@ const CUT: &str = "The last line may be cut off, and the history may be right wi
                    line is complete, end it with a line break";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
                       recorded, but another violation remains";
-const SUMS: &str = "The violation that remains: no choice of refusals explains the reads.";
+const SUMS: &str = "The violation that remains: no choice of refusals explains the results.";
 const ASSUMED: &str = " (initial values appear as operations before the history)";
 
 /// The types of anomaly that mean an effect without a cause. The refusal of a `cas` is one, too: it
@@ -123,13 +123,31 @@ pub(super) fn has_other_outcome(reading: &History, op: &OpView<'_>) -> bool {
 }
 
 /// Checks whether a reading takes one of these operations for refused. Any release ends a hold.
-fn rests_on_refusal<'a>(
+fn refuses<'a>(
     history: &History,
     reading: &History,
     ops: impl IntoIterator<Item = OpView<'a>>,
 ) -> bool {
     reading.events().len() == history.events().len()
         && ops.into_iter().any(|op| op.verb() != "release" && has_other_outcome(reading, &op))
+}
+
+/// Checks whether an anomaly may be due to a refusal: a reading refuses one of its operations, or
+/// one on its object, whose violation among the `others` then ends elsewhere. A second effect is
+/// wrong whichever attempts succeeded.
+fn rests_on_refusal(
+    history: &History,
+    found: &Anomaly,
+    reading: &History,
+    others: &[Anomaly],
+) -> bool {
+    let own = history.ops_at(&found.ops);
+    let last = |it: &Anomaly| history.ops_at(&it.ops).iter().map(|op| op.invoke.index).max();
+    let on_object = history.ops().filter(|op| own.first().is_some_and(|it| it.key() == op.key()));
+    found.kind != "duplicate-effect" && refuses(history, reading, own.iter().copied())
+        || found.checker == linearizable::CHECKER
+            && others.iter().all(|it| last(it) != last(found))
+            && refuses(history, reading, on_object)
 }
 
 /// Checks whether the reading with this reason says nothing about a model. The weaker models of
@@ -178,15 +196,13 @@ pub(super) fn doubt(
         found.extend_from_slice(&certain.anomaly_types);
         // Later readings combine the earlier ones, so they excuse more.
         // The explanation of a counter sums up its changes, and so holds only in one reading.
-        let is_summed = objects.contains(&ModelKind::Counter)
-            && rests_on_refusal(history, &reading, history.ops());
+        let is_summed =
+            objects.contains(&ModelKind::Counter) && refuses(history, &reading, history.ops());
         remains =
             is_summed.then(|| SUMS.to_owned()).or_else(|| without_positions(&reading, &certain));
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in verdict.anomalies.iter_mut().filter(|it| it.kind != NODE_DIED) {
-            // A second effect is wrong whichever attempts succeeded.
-            let has_refusal = anomaly.kind != "duplicate-effect"
-                && rests_on_refusal(history, &reading, history.ops_at(&anomaly.ops));
+            let has_refusal = rests_on_refusal(history, anomaly, &reading, &certain.anomalies);
             anomaly.evidence.doubted |= has_refusal || !remaining.has(history, anomaly);
         }
         let is_unrelated = |it: &Anomaly| it.evidence.doubted && !remaining.blames(history, it);
@@ -291,8 +307,7 @@ pub(super) fn substitute(
 ) -> Option<Anomaly> {
     let remaining = Remaining::new(reading, slice::from_ref(&other.kind), slice::from_ref(other));
     let why = format!("An anomaly {} {PARTLY}: {}.", found.kind, other.kind);
-    let is_refused = found.kind != "duplicate-effect"
-        && rests_on_refusal(history, reading, history.ops_at(&found.ops));
+    let is_refused = rests_on_refusal(history, found, reading, slice::from_ref(other));
     (is_refused || UNCAUSED.contains(&found.kind.as_str()) && !remaining.has(history, found))
         .then(|| Anomaly::of(&other.checker, &other.kind, why, Vec::new()))
 }

@@ -24,6 +24,8 @@ struct Whole<'a> {
     request: &'a Request,
     verdict: &'a Verdict,
     stop: &'a (dyn Fn() -> bool + Sync),
+    /// The names and results of the adds that may have been refused.
+    statuses: &'a BTreeSet<(&'a str, Option<&'a Value>)>,
 }
 
 /// Returns the smallest part found of the history that still fails in the same way, or `None` if
@@ -39,7 +41,9 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     // A part may lack the statuses which show that `null` can be a refusal.
     let open = history.with_refusals_open().filter(|_| !request.starts_empty);
     let history = open.as_ref().map_or(history, |it| &it.0);
-    let whole = Whole { history, request, verdict, stop: &stop };
+    let refused = history.with_refused_adds().into_iter();
+    let statuses = &refused.map(|(_, op)| (op.f().as_str(), op.output())).collect();
+    let whole = Whole { history, request, verdict, stop: &stop, statuses };
     if let Some(smallest) = despite_first_reads(whole) {
         return Some(smallest);
     }
@@ -95,7 +99,7 @@ fn shows_no_more(part: &History, Whole { request, verdict, stop, .. }: Whole<'_>
 /// Shrinks a history by checking its parts. The `initial` anomalies alone do not make a part fail.
 /// Each part `declares` its initial value, or none does.
 fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History {
-    let Whole { history, request, verdict, stop } = whole;
+    let Whole { history, request, verdict, stop, .. } = whole;
     let claims = &request.claims;
     // Removing a write while keeping a read of its value also makes a history invalid, but by
     // new types of anomaly. So only those of the whole history count.
@@ -182,6 +186,11 @@ fn is_beyond_doubt(part: History, whole: Whole<'_>) -> bool {
     if whole.request.starts_empty {
         return true;
     } else if misnamed_field(&part).is_some() && misnamed_field(whole.history).is_none() {
+        return false;
+    }
+    // Without the other statuses, a refusal would count as a success.
+    let has_status = part.ops().any(|op| whole.statuses.contains(&(op.f().as_str(), op.output())));
+    if has_status && part.with_refused_adds().is_empty() {
         return false;
     }
     let (_, smaller) = check_part(part, whole);
@@ -294,7 +303,7 @@ fn totals(verdict: &Verdict) -> impl Iterator<Item = (&String, &Json)> {
 /// Returns a part that fails whatever its first reads found, if `verdict` blames such reads. In an
 /// excerpt, any read may have found an earlier value.
 fn despite_first_reads(whole: Whole<'_>) -> Option<History> {
-    let Whole { history, request, verdict, stop } = whole;
+    let Whole { history, request, verdict, stop, .. } = whole;
     let applies = !request.starts_empty
         && (has_only_models(&request.claims) || request.claims.guarantees.contains(&&SESSION));
     let marked = applies.then(|| linearizable::original(history))?;

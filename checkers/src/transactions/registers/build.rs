@@ -169,9 +169,18 @@ impl<'t> ReadsFrom<'t> {
         let mut all: Vec<_> = table.ids().flat_map(of).flatten().collect();
         all.sort_unstable();
         wrong.sort_unstable();
+        let mut firsts = FxMap::default();
         for (key, reader, op, value) in wrong {
-            let writers = with_key(&all, &(KeyId(key), value)).iter().map(|(_, id)| *id);
-            self.flaw_source(reader, op as usize, writers);
+            let (version, own) = ((KeyId(key), value), self.row(reader));
+            let writers = with_key(&all, &version);
+            let first = *firsts.entry(version).or_insert_with(|| {
+                writers
+                    .iter()
+                    .map(|it| it.1)
+                    .min_by_key(|it| table.txn(*it).outcome == Outcome::Fail)
+            });
+            let own = writers.binary_search(&(version, own)).ok().map(|_| own);
+            self.flaw_source(reader, op as usize, own.or(first));
         }
     }
 }

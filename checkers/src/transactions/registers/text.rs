@@ -209,16 +209,10 @@ impl ReadsFrom<'_> {
         self.flaw(NON_REPEATABLE, explanation, &[self.row(node)]);
     }
 
-    /// Reports a read of a value that no other transaction left, although `writers` wrote it.
-    pub(super) fn flaw_source(
-        &mut self,
-        node: Node,
-        op: usize,
-        writers: impl Iterator<Item = TxnId>,
-    ) {
+    /// Reports a read of a value that no other transaction left, although `writer` wrote it.
+    pub(super) fn flaw_source(&mut self, node: Node, op: usize, writer: Option<TxnId>) {
         let id = self.row(node);
         let failed = |row: TxnId| self.table.txn(row).outcome == Outcome::Fail;
-        let writer = writers.min_by_key(|row| (failed(*row), *row != id));
         let (kind, which) = match writer.map(|row| (row, self.table.name(row))) {
             None => ("garbage-read", "that nobody can have written".to_owned()),
             Some((row, _)) if row == id => ("future-read", "that it writes only later".to_owned()),

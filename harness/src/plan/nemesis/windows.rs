@@ -38,9 +38,6 @@ impl Window {
     }
 }
 
-/// The units of durations in the values of faults.
-const UNITS: [&str; 7] = ["ns", "us", "ms", "s", "sec", "m", "min"];
-
 /// The number of colours for faults.
 pub(crate) const HUES: usize = 6;
 
@@ -220,8 +217,11 @@ fn named(value: &Value) -> BTreeSet<String> {
     let items = value.as_items().unwrap_or(std::slice::from_ref(value));
     let is_name = |it: &&Value| it.as_str().is_some() || items.iter().all(Value::is_number);
     let names = items.iter().chain(keys).filter(is_name).map(text::plain);
-    let has_unit =
-        |it: &str| UNITS.contains(&it.trim_start_matches(|it: char| it.is_numeric() || it == '.'));
+    // Names may look like `8e9d` or `10.0.0.1.nip.io`.
+    let has_unit = |it: &str| {
+        let is_name = it.chars().all(|it| it.is_ascii_hexdigit()) || it.matches('.').count() > 1;
+        it.starts_with(char::is_numeric) && it.ends_with(char::is_alphabetic) && !is_name
+    };
     names.filter(|it| it.contains(char::is_numeric) && !it.contains(' ') && !has_unit(it)).collect()
 }
 
@@ -436,7 +436,7 @@ mod tests {
         let twice =
             r#"kill:["n1","n2"] start:"n1" start:{"n1":1} start:"n2" start:{"n2":1} stop-db"#;
         assert_eq!(spans(twice), ["kill 0-4"]);
-        assert_eq!(spans(r#"start-x:"2s" start-x:"1s" stop-x:"1s" stop-db"#), ["x 0-2"]);
+        assert_eq!(spans(r#"start-x:"1m0s" start-x:"1s" stop-x:"1s" stop-db"#), ["x 0-2"]);
         assert_eq!(
             spans(r#"kill:"8e9d" kill:"91b" start:"8e9d" stop-db"#),
             ["kill 0-2", "kill 1-3"]

@@ -58,8 +58,10 @@ async fn resume(root: Pid) -> Result<(), Errno> {
 pub(crate) fn signal(root: Pid, signal: Signal) -> Result<bool, Errno> {
     let pids = match signal {
         Signal::SIGSTOP => return Ok(!stop(root, TURN_MAX)?.is_empty()),
-        // Children first, because the end of a parent with a terminal would wake them with SIGHUP.
-        Signal::SIGKILL => stop(root, Duration::ZERO)?.into_iter().rev().collect(),
+        // The youngest first, because the end of a parent would wake its jobs with SIGHUP.
+        Signal::SIGKILL => {
+            BTreeSet::from_iter(stop(root, Duration::ZERO)?).into_iter().rev().collect()
+        }
         _ => generations(root).concat(),
     };
     send(&pids, signal).map(|()| !pids.is_empty())
