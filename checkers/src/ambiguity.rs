@@ -11,7 +11,7 @@ use crate::value::Value;
 use crate::verdict::Anomaly;
 use crate::{linearizable, recovery};
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
@@ -203,7 +203,8 @@ fn wrapped_values(history: &History) -> Option<String> {
     }
     let is_bit = |it: &Value| matches!(it, Value::Int(0 | 1));
     let has_booleans = !stored.is_empty() && stored.iter().all(|it| matches!(it, Value::Bool(_)));
-    if has_booleans && history.ops().flat_map(found).any(is_bit) {
+    let results = history.ops().flat_map(found).chain(polled_values(history));
+    if has_booleans && results.flat_map(|it| parts(it, false)).any(is_bit) {
         return Some(format!("Booleans were stored, but 0 or 1 was read. {ALIKE}"));
     }
     let initial: BTreeSet<_> = history.initial_items().collect();
@@ -212,18 +213,20 @@ fn wrapped_values(history: &History) -> Option<String> {
     let sample = items.iter().step_by(items.len().checked_sub(1)? / 20 + 1);
     let is_alike =
         |it: &&&Value| !is_blank(it) && stored.first().is_some_and(|one| one.kind() == it.kind());
-    // The fields of a map may come back in any order.
-    let sorted = |words: &[String]| BinaryHeap::from(words.to_vec()).into_sorted_vec();
-    let name = |it: &Value| if it.as_map().is_some() { sorted(&words(it)) } else { words(it) };
     let stored: BTreeMap<_, _> =
-        initial.iter().filter(is_alike).chain(&stored).map(|it| (name(it), *it)).collect();
-    let find = |it: &[String]| {
-        stored.get(it).or_else(|| stored.get(&sorted(it)).filter(|it| it.as_map().is_some()))
+        initial.iter().filter(is_alike).chain(&stored).map(|it| (words(it), *it)).collect();
+    // The fields of a document may come back in any order, and among others.
+    let is_document =
+        |it: &Value| it.as_map().is_some() || it.as_str().is_some_and(|it| it.starts_with("{\""));
+    let document = |pairs: BTreeSet<&[String]>| {
+        let is_within = |words: &[String]| words.chunks(2).all(|field| pairs.contains(field));
+        stored.iter().find(|it| is_document(it.1) && is_within(it.0)).map(|it| it.1)
     };
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
     let mut wrapped = sample.filter_map(|&item| {
         let (all, text) = (words(item), key_text(item) + " ");
-        let word = lengths.iter().flat_map(|it| all.windows(*it)).find_map(find);
+        let word = lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| stored.get(it));
+        let word = word.or_else(|| document(all.windows(2).collect()));
         let piece = |(end, _)| Some(Value::str(&text[strip(text.get(..end)?)?.len()..end]));
         let mut ends = text.rmatch_indices(|it: char| !it.is_alphanumeric()).take(ENDS_MAX);
         Some((item, word.copied().cloned().or_else(|| ends.find_map(piece))?))

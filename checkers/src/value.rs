@@ -235,7 +235,7 @@ impl Value {
     }
 
     /// Returns the only value in rows such as `[1]` or `[{"n":1}]`, or `null` if there are no rows.
-    pub(crate) fn cell(&self) -> &Value {
+    pub fn cell(&self) -> &Value {
         match (self.as_list(), self.as_map()) {
             (Some([only]), _) | (_, Some([(_, only)])) => only.cell(),
             (Some([]), _) => &Value::Null,

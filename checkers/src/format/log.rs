@@ -194,23 +194,27 @@ fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResul
         value => value?,
     };
     let rest = line[scanner.at()..].trim();
+    let mut error = Scanner::new(rest);
+    let (error, is_one_form) = match (error.next(), error.peek()) {
+        // Java prints `null` for an exception without a message.
+        (Ok(error), Ok(None)) if rest != "null" => (error, true),
+        _ => (Some(Value::str(rest)), false),
+    };
     // What follows the value of a fault is free text, like an error.
     let role = if process == Process::Nemesis { EventType::Info } else { kind };
-    if let Some((expected, found)) = surplus(role, &line[scanner.at()..]) {
+    if let Some((expected, found)) = surplus(role, &line[scanner.at()..], is_one_form) {
         let (field, found) = ("value".to_owned(), found.to_owned());
         return Err((at, ReadErrorKind::WrongType { field, expected, found }));
     }
-    let mut error = Scanner::new(rest);
-    let error = match (error.next(), error.peek()) {
-        // Java prints `null` for an exception without a message.
-        (Ok(error), Ok(None)) if rest != "null" => error,
-        _ => Some(Value::str(rest)),
-    };
     Ok((Draft { process: Some(process), value, error, ..Draft::new(at, kind, f) }, scanner.at()))
 }
 
 /// Returns what was expected and what was found, if the text `after` a value cannot be an error.
-fn surplus(kind: EventType, after: &str) -> Option<(&'static str, &'static str)> {
+fn surplus(
+    kind: EventType,
+    after: &str,
+    is_one_form: bool,
+) -> Option<(&'static str, &'static str)> {
     let is_more = !after.trim().is_empty() && !after.trim().starts_with(';');
     // Only the beginning of a result such as `Some(1)` is EDN.
     let is_cut = after.trim_start_matches(',').starts_with(|it: char| !it.is_whitespace());
@@ -221,14 +225,13 @@ fn surplus(kind: EventType, after: &str) -> Option<(&'static str, &'static str)>
             && (process.ends_with(char::is_numeric) || process.ends_with("nemesis"))
             && (kind == EventType::Ok || own.starts_with(':') && f.starts_with(':'))
     };
-    let unquoted = after.split('"').step_by(2).flat_map(str::split_whitespace);
-    let words = || Vec::from_iter(["0"].into_iter().chain(unquoted));
+    let words = || Vec::from_iter(["0"].into_iter().chain(after.split_whitespace()));
     match kind {
         EventType::Invoke if is_more => {
             Some(("one value of EDN, such as [key value]", "more than one"))
         }
         EventType::Ok if is_more && is_cut => Some(("one value of EDN", "text attached to it")),
-        _ if is_more && words().array_windows().any(is_event) => {
+        _ if is_more && !is_one_form && words().array_windows().any(is_event) => {
             Some(("one event on each line", "another event after it"))
         }
         _ => None,

@@ -150,7 +150,7 @@ impl History {
 
     /// Returns the history in which adds and removes return the only items of their rows, unless
     /// some return other lists, as contents would be.
-    pub(crate) fn without_rows(&self) -> Option<History> {
+    pub fn without_rows(&self) -> Option<History> {
         let removes =
             |op: &OpView<'_>| matches!(op.verb(), "remove" | "delete") && !op.input().is_null();
         let changes = self.ops().filter(|op| ADDS.contains(&op.verb()) || removes(op));

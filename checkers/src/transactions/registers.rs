@@ -14,7 +14,8 @@
 //! Building this structure also finds everything that is wrong in any order of transactions:
 //! reads of values that nobody wrote, that only an aborted transaction wrote, or that their own
 //! writer overwrote, and reads that contradict their own transaction. Takes linear time and about
-//! 40 bytes for each micro-operation.
+//! 40 bytes for each micro-operation, but each transaction that writes back a value that it read
+//! needs its own list of the other writers of that value.
 
 mod build;
 mod open;

@@ -17,7 +17,7 @@ use quorate_checkers::checker::{
     SET, TOTAL_QUEUE,
 };
 use quorate_checkers::final_phase::NODE_DIED;
-use quorate_checkers::history::{EventType, EventView, History, OpView};
+use quorate_checkers::history::{EventType, EventView, History, OpIndex, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Family, Model};
@@ -122,32 +122,40 @@ pub(super) fn has_other_outcome(reading: &History, op: &OpView<'_>) -> bool {
     op.outcome == EventType::Ok && other.is_some_and(|it| it.outcome != EventType::Ok)
 }
 
-/// Checks whether a reading takes one of these operations for refused. Any release ends a hold.
-fn refuses<'a>(
-    history: &History,
-    reading: &History,
-    ops: impl IntoIterator<Item = OpView<'a>>,
-) -> bool {
-    reading.events().len() == history.events().len()
-        && ops.into_iter().any(|op| op.verb() != "release" && has_other_outcome(reading, &op))
+/// What a reading changes by taking operations for refused.
+struct Refusals<'a> {
+    /// The invocations of these operations, by their keys. Any release ends a hold.
+    refused: BTreeSet<(Option<&'a Value>, OpIndex)>,
+    keys: BTreeSet<Option<&'a Value>>,
+    /// The last invocation of each anomaly of the reading.
+    ends: BTreeSet<Option<OpIndex>>,
 }
 
-/// Checks whether an anomaly may be due to a refusal: a reading refuses one of its operations, or
-/// one on its object, whose violation among the `others` then ends elsewhere. A second effect is
-/// wrong whichever attempts succeeded.
-fn rests_on_refusal(
-    history: &History,
-    found: &Anomaly,
-    reading: &History,
-    others: &[Anomaly],
-) -> bool {
-    let own = history.ops_at(&found.ops);
-    let last = |it: &Anomaly| history.ops_at(&it.ops).iter().map(|op| op.invoke.index).max();
-    let on_object = history.ops().filter(|op| own.first().is_some_and(|it| it.key() == op.key()));
-    found.kind != "duplicate-effect" && refuses(history, reading, own.iter().copied())
-        || found.checker == linearizable::CHECKER
-            && others.iter().all(|it| last(it) != last(found))
-            && refuses(history, reading, on_object)
+impl<'a> Refusals<'a> {
+    fn of(history: &'a History, reading: &History, anomalies: &[Anomaly]) -> Refusals<'a> {
+        let ops = history.ops().take_while(|_| reading.events().len() == history.events().len());
+        let ops = ops.filter(|op| op.verb() != "release" && has_other_outcome(reading, op));
+        let refused: BTreeSet<_> = ops.map(|op| (op.key(), op.invoke.index)).collect();
+        let ends = anomalies.iter().map(|it| last_invocation(&reading.ops_at(&it.ops))).collect();
+        Refusals { keys: refused.iter().map(|it| it.0).collect(), refused, ends }
+    }
+
+    /// Checks whether an anomaly has a refused operation, or its object has one and then fails
+    /// elsewhere. A second effect is wrong whichever attempts succeeded.
+    fn may_explain(&self, history: &History, anomaly: &Anomaly) -> bool {
+        let ops = history.ops_at(&anomaly.ops);
+        let has_moved =
+            anomaly.checker == linearizable::CHECKER && !self.ends.contains(&last_invocation(&ops));
+        let matters = |op: &OpView<'_>| {
+            self.refused.contains(&(op.key(), op.invoke.index))
+                || has_moved && self.keys.contains(&op.key())
+        };
+        anomaly.kind != "duplicate-effect" && ops.iter().any(matters)
+    }
+}
+
+fn last_invocation(ops: &[OpView<'_>]) -> Option<OpIndex> {
+    ops.iter().map(|op| op.invoke.index).max()
 }
 
 /// Checks whether the reading with this reason says nothing about a model. The weaker models of
@@ -194,15 +202,15 @@ pub(super) fn doubt(
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
         found.extend_from_slice(&certain.anomaly_types);
-        // Later readings combine the earlier ones, so they excuse more.
-        // The explanation of a counter sums up its changes, and so holds only in one reading.
-        let is_summed =
-            objects.contains(&ModelKind::Counter) && refuses(history, &reading, history.ops());
+        let refusals = Refusals::of(history, &reading, &certain.anomalies);
+        // Later readings combine the earlier ones, so they excuse more. The explanation of a
+        // counter sums up its changes, and so holds only in one reading.
+        let is_summed = objects.contains(&ModelKind::Counter) && !refusals.keys.is_empty();
         remains =
             is_summed.then(|| SUMS.to_owned()).or_else(|| without_positions(&reading, &certain));
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in verdict.anomalies.iter_mut().filter(|it| it.kind != NODE_DIED) {
-            let has_refusal = rests_on_refusal(history, anomaly, &reading, &certain.anomalies);
+            let has_refusal = refusals.may_explain(history, anomaly);
             anomaly.evidence.doubted |= has_refusal || !remaining.has(history, anomaly);
         }
         let is_unrelated = |it: &Anomaly| it.evidence.doubted && !remaining.blames(history, it);
@@ -307,7 +315,8 @@ pub(super) fn substitute(
 ) -> Option<Anomaly> {
     let remaining = Remaining::new(reading, slice::from_ref(&other.kind), slice::from_ref(other));
     let why = format!("An anomaly {} {PARTLY}: {}.", found.kind, other.kind);
-    let is_refused = rests_on_refusal(history, found, reading, slice::from_ref(other));
+    let is_refused =
+        Refusals::of(history, reading, slice::from_ref(other)).may_explain(history, found);
     (is_refused || UNCAUSED.contains(&found.kind.as_str()) && !remaining.has(history, found))
         .then(|| Anomaly::of(&other.checker, &other.kind, why, Vec::new()))
 }

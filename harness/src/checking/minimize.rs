@@ -24,8 +24,8 @@ struct Whole<'a> {
     request: &'a Request,
     verdict: &'a Verdict,
     stop: &'a (dyn Fn() -> bool + Sync),
-    /// The names and results of the adds that may have been refused.
-    statuses: &'a BTreeSet<(&'a str, Option<&'a Value>)>,
+    /// Its [`unclear_statuses`].
+    statuses: &'a BTreeSet<Value>,
 }
 
 /// Returns the smallest part found of the history that still fails in the same way, or `None` if
@@ -41,8 +41,7 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     // A part may lack the statuses which show that `null` can be a refusal.
     let open = history.with_refusals_open().filter(|_| !request.starts_empty);
     let history = open.as_ref().map_or(history, |it| &it.0);
-    let refused = history.with_refused_adds().into_iter();
-    let statuses = &refused.map(|(_, op)| (op.f().as_str(), op.output())).collect();
+    let statuses = &unclear_statuses(history);
     let whole = Whole { history, request, verdict, stop: &stop, statuses };
     if let Some(smallest) = despite_first_reads(whole) {
         return Some(smallest);
@@ -69,6 +68,13 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     }
     smallest.set_from_start();
     Some(smallest)
+}
+
+/// Returns the results of adds that may mean a refusal, without their rows.
+fn unclear_statuses(history: &History) -> BTreeSet<Value> {
+    let plain = history.without_rows();
+    let readings = plain.as_ref().unwrap_or(history).with_refused_adds();
+    readings.iter().filter_map(|(_, op)| op.output().cloned()).collect()
 }
 
 /// Checks whether a workload claims no guarantee of its own. All claim that operations succeed.
@@ -189,8 +195,11 @@ fn is_beyond_doubt(part: History, whole: Whole<'_>) -> bool {
         return false;
     }
     // Without the other statuses, a refusal would count as a success.
-    let has_status = part.ops().any(|op| whole.statuses.contains(&(op.f().as_str(), op.output())));
-    if has_status && part.with_refused_adds().is_empty() {
+    let is_unclear = |op: OpView<'_>| {
+        !ASKS.contains(&op.verb())
+            && op.output().is_some_and(|it| whole.statuses.contains(it.cell()))
+    };
+    if part.ops().any(is_unclear) && unclear_statuses(&part).is_empty() {
         return false;
     }
     let (_, smaller) = check_part(part, whole);

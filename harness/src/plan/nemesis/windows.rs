@@ -217,9 +217,11 @@ fn named(value: &Value) -> BTreeSet<String> {
     let items = value.as_items().unwrap_or(std::slice::from_ref(value));
     let is_name = |it: &&Value| it.as_str().is_some() || items.iter().all(Value::is_number);
     let names = items.iter().chain(keys).filter(is_name).map(text::plain);
-    // Names may look like `8e9d` or `10.0.0.1.nip.io`.
+    // Names may look like `8e9d`, `1-east` or `1.db`.
     let has_unit = |it: &str| {
-        let is_name = it.chars().all(|it| it.is_ascii_hexdigit()) || it.matches('.').count() > 1;
+        let is_name = it.chars().all(|it| it.is_ascii_hexdigit())
+            || it.contains('-')
+            || it.split('.').skip(1).any(|it| it.starts_with(char::is_alphabetic));
         it.starts_with(char::is_numeric) && it.ends_with(char::is_alphabetic) && !is_name
     };
     names.filter(|it| it.contains(char::is_numeric) && !it.contains(' ') && !has_unit(it)).collect()
