@@ -121,7 +121,9 @@ pub fn other_results(history: &History) -> Vec<(History, String)> {
     results.extend(all_deleted.filter_map(deleted).collect::<Vec<_>>());
     results.extend(history.without_confirmations().map(|it| (it, CREATED.to_owned())));
     if let Some(plain) = history.without_rows() {
-        let others = other_results(&plain);
+        let mut others = other_results(&plain);
+        // Without rows, a missing one no longer looks like a refusal.
+        others.extend(results.iter().filter_map(|it| Some((it.0.without_rows()?, it.1.clone()))));
         results.extend([(plain, ROWS.to_owned())].into_iter().chain(others));
     }
     results
@@ -169,6 +171,24 @@ fn words(value: &Value) -> Vec<String> {
     words.filter(|it| !it.is_empty()).map(str::to_owned).collect()
 }
 
+/// Returns the [`words`] of a document, whose fields may come back in any order.
+fn sorted_words(value: &Value) -> Vec<String> {
+    let mut words = words(value);
+    words.sort_unstable();
+    words
+}
+
+/// Checks whether a value is a map, or its text.
+fn is_document(value: &Value) -> bool {
+    value.as_map().is_some() || value.as_str().is_some_and(|it| it.starts_with("{\""))
+}
+
+/// Checks whether there are `words`, and `all` has each of them as often. Both are sorted.
+fn is_within(words: &[String], all: &[String]) -> bool {
+    let mut rest = all.iter();
+    !words.is_empty() && words.iter().all(|word| rest.any(|it| it == word))
+}
+
 /// Names a result that wraps a stored value as drivers do, such as `{"v":1}` or `"b'1'"`. That
 /// needs a second such result, and no value that was found as it was stored. For appended texts,
 /// one is enough unless two were found in a row: the database may put separators between them.
@@ -201,11 +221,11 @@ fn wrapped_values(history: &History) -> Option<String> {
         let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
         items.extend(own.iter().filter(|it| !is_stored && !is_blank(it) && !is_plain(it)));
     }
-    let is_bit = |it: &Value| matches!(it, Value::Int(0 | 1));
+    let is_bit = |it: &Value| matches!(&*key_text(it), "0" | "1" | "t" | "f" | "True" | "False");
     let has_booleans = !stored.is_empty() && stored.iter().all(|it| matches!(it, Value::Bool(_)));
     let results = history.ops().flat_map(found).chain(polled_values(history));
     if has_booleans && results.flat_map(|it| parts(it, false)).any(is_bit) {
-        return Some(format!("Booleans were stored, but 0 or 1 was read. {ALIKE}"));
+        return Some(format!("Booleans were stored, but numbers or texts were read. {ALIKE}"));
     }
     let initial: BTreeSet<_> = history.initial_items().collect();
     items.retain(|it| *it != history.initial() && !initial.contains(it));
@@ -215,18 +235,17 @@ fn wrapped_values(history: &History) -> Option<String> {
         |it: &&&Value| !is_blank(it) && stored.first().is_some_and(|one| one.kind() == it.kind());
     let stored: BTreeMap<_, _> =
         initial.iter().filter(is_alike).chain(&stored).map(|it| (words(it), *it)).collect();
-    // The fields of a document may come back in any order, and among others.
-    let is_document =
-        |it: &Value| it.as_map().is_some() || it.as_str().is_some_and(|it| it.starts_with("{\""));
-    let document = |pairs: BTreeSet<&[String]>| {
-        let is_within = |words: &[String]| words.chunks(2).all(|field| pairs.contains(field));
-        stored.iter().find(|it| is_document(it.1) && is_within(it.0)).map(|it| it.1)
-    };
+    let documents = Vec::from_iter(
+        stored.values().filter(|it| is_document(it)).map(|it| (sorted_words(it), it)),
+    );
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
     let mut wrapped = sample.filter_map(|&item| {
         let (all, text) = (words(item), key_text(item) + " ");
         let word = lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| stored.get(it));
-        let word = word.or_else(|| document(all.windows(2).collect()));
+        let word = word.or_else(|| {
+            let all = sorted_words(item);
+            documents.iter().find(|it| is_within(&it.0, &all)).map(|it| it.1)
+        });
         let piece = |(end, _)| Some(Value::str(&text[strip(text.get(..end)?)?.len()..end]));
         let mut ends = text.rmatch_indices(|it: char| !it.is_alphanumeric()).take(ENDS_MAX);
         Some((item, word.copied().cloned().or_else(|| ends.find_map(piece))?))

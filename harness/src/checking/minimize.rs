@@ -73,8 +73,8 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
 /// Returns the results of adds that may mean a refusal, without their rows.
 fn unclear_statuses(history: &History) -> BTreeSet<Value> {
     let plain = history.without_rows();
-    let readings = plain.as_ref().unwrap_or(history).with_refused_adds();
-    readings.iter().filter_map(|(_, op)| op.output().cloned()).collect()
+    let readings = plain.iter().chain([history]).flat_map(History::with_refused_adds);
+    readings.filter_map(|(_, op)| Some(op.output()?.cell().clone())).collect()
 }
 
 /// Checks whether a workload claims no guarantee of its own. All claim that operations succeed.

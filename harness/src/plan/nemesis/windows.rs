@@ -220,7 +220,7 @@ fn named(value: &Value) -> BTreeSet<String> {
     // Names may look like `8e9d`, `1-east` or `1.db`.
     let has_unit = |it: &str| {
         let is_name = it.chars().all(|it| it.is_ascii_hexdigit())
-            || it.contains('-')
+            || it.contains(['-', ':'])
             || it.split('.').skip(1).any(|it| it.starts_with(char::is_alphabetic));
         it.starts_with(char::is_numeric) && it.ends_with(char::is_alphabetic) && !is_name
     };
