@@ -410,10 +410,8 @@ pub fn check(history: &History) -> CheckerReport {
     } else if is_low(&Load::of(history, before.time.end - PERIOD..before.time.end)) {
         (Valid::Unknown, format!("goodput was {goodput}, but it had fallen before the fault began"))
     } else if history.is_excerpt() {
-        (
-            Valid::Unknown,
-            format!("goodput was {goodput}, but an excerpt may lack faults or answers"),
-        )
+        let cause = "but an excerpt may lack faults or answers";
+        (Valid::Unknown, format!("goodput was {goodput}, {cause}"))
     } else if !periods.iter().all(is_low) {
         (Valid::Unknown, format!("goodput was {goodput}, but it did not stay below half"))
     } else if periods.iter().any(may_be_up) {

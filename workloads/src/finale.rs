@@ -124,17 +124,8 @@ struct OpenTask {
 impl OpenTask {
     fn new(task: Box<dyn Task>, now: Nanos) -> OpenTask {
         let (quiet, failing, asked, has_answered, answers, late) = Default::default();
-        OpenTask {
-            task,
-            quiet,
-            tried: now,
-            ended: now,
-            failing,
-            asked,
-            has_answered,
-            answers,
-            late,
-        }
+        let (tried, ended) = (now, now);
+        OpenTask { task, quiet, tried, ended, failing, asked, has_answered, answers, late }
     }
 
     /// Processes the end of an attempt. The quiet time begins anew after news, and after a request

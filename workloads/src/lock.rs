@@ -162,17 +162,14 @@ impl Generator for Lock {
         if event.kind == EventType::Invoke {
             return;
         }
-        self.failures = if event.kind == EventType::Ok { 0 } else { self.failures + 1 };
+        let is_ok = event.kind == EventType::Ok;
+        self.failures = if is_ok { 0 } else { self.failures + 1 };
         // The first client never waits, because the service may refuse all old holders for ever.
         let waits = self.failures > context.threads.len() && thread > 0;
         let is_spare = event.key == self.locks.last().copied().map(name);
         *next = match (event.f.as_str(), &*next) {
-            ("acquire", _) if event.kind == EventType::Ok && is_spare => {
-                Step::Release(of("release"))
-            }
-            ("acquire", _) if event.kind == EventType::Ok => {
-                Step::Write(of("write"), self.writes - 1)
-            }
+            ("acquire", _) if is_ok && is_spare => Step::Release(of("release")),
+            ("acquire", _) if is_ok => Step::Write(of("write"), self.writes - 1),
             ("write", _) if waits => return,
             // Otherwise the client continues whatever the outcome of a write is.
             ("write", Step::Write(write, more @ 1..)) => Step::Write(write.clone(), more - 1),

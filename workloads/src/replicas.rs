@@ -26,17 +26,9 @@ pub(crate) fn converge(main: Events<'_>, nodes: &[NodeId]) -> FinalPhase {
         let (answers, seen) = (vec![None; nodes.len()], vec![BTreeSet::new(); nodes.len()]);
         let nodes = nodes.to_vec();
         let (turn, kept, began, unsettled) = (0, answers.clone(), None, 0);
-        Box::new(Converge {
-            read,
-            nodes,
-            turn,
-            answers,
-            kept,
-            seen,
-            acknowledged,
-            began,
-            unsettled,
-        }) as Box<dyn Task>
+        let task =
+            Converge { read, nodes, turn, answers, kept, seen, acknowledged, began, unsettled };
+        Box::new(task) as Box<dyn Task>
     };
     FinalPhase::new(vec![objects.into_iter().map(task).collect()])
 }

@@ -58,14 +58,8 @@ impl<G, R: Fn(Events<'_>) -> Vec<Invocation>> Transactions<G, R> {
     /// Creates a workload whose arguments are lists of micro-operations.
     fn new(load: G, nodes: &[NodeId], final_reads: R) -> Self {
         let probe = Invocation::new("txn").value(vec![read_value(UNUSED_KEY)]);
-        Transactions {
-            load,
-            final_reads,
-            nodes: nodes.to_vec(),
-            probe,
-            ops: micro_ops,
-            result: with_results,
-        }
+        let nodes = nodes.to_vec();
+        Transactions { load, final_reads, nodes, probe, ops: micro_ops, result: with_results }
     }
 
     /// Changes it to a workload whose operations name their object in the key.

@@ -57,12 +57,8 @@ pub(crate) fn components_of<I: Iterator<Item = u32>>(
                 continue;
             }
             if low[at] == *visit {
-                while let Some(member) = open.pop() {
-                    of[member as usize] = count;
-                    if member as usize == at {
-                        break;
-                    }
-                }
+                let first = open.iter().rposition(|member| member == node).expect("it is open");
+                open.drain(first..).for_each(|member| of[member as usize] = count);
                 count += 1;
             }
             path.pop();

@@ -80,10 +80,7 @@ impl Partition<'_> {
 impl<'a> KeyGroup<'a> {
     /// Returns a group with only some of its operations, given by their positions in the history
     /// in ascending order.
-    pub(crate) fn only<'b>(&self, positions: &'b [u32]) -> KeyGroup<'b>
-    where
-        'a: 'b,
-    {
+    pub(crate) fn only(&self, positions: &'a [u32]) -> KeyGroup<'a> {
         KeyGroup { positions, ..*self }
     }
 

@@ -147,11 +147,8 @@ impl<'a> Request<'a> {
                     items(input, "if")?.iter().map(condition).collect::<Option<_>>()?;
                 let step = |it: &'a Value| Step::parse(it).filter(|_| positive(it, "at").is_none());
                 let steps = |name| items(input, name)?.iter().map(step).collect::<Option<_>>();
-                Action::Txn(Txn {
-                    conditions,
-                    branches: [steps("then")?, steps("else")?],
-                    at: None,
-                })
+                let branches = [steps("then")?, steps("else")?];
+                Action::Txn(Txn { conditions, branches, at: None })
             }
             f => Action::Txn(Txn {
                 conditions: Vec::new(),

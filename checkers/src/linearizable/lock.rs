@@ -38,11 +38,9 @@ pub(crate) fn with_tokens(
             Err(why) => return undecided(report.algorithm, why),
         }
     }
-    if let Some(why) = unclear_tokens(&context.group, is_violation, fall.as_ref(), context.shared) {
-        return undecided(report.algorithm, Unknown::Input(why));
-    }
+    let unclear = unclear_tokens(&context.group, is_violation, fall.as_ref(), context.shared);
     let is_release = |at| context.history.op_at(at).is_some_and(|op| op.verb() == "release");
-    let why = match &report.anomaly {
+    let why = unclear.or_else(|| match &report.anomaly {
         Some(found) if found.ops.iter().copied().all(is_release) => {
             unclear_release(context, |_| true)
         }
@@ -53,7 +51,7 @@ pub(crate) fn with_tokens(
             unclear_release(context, |it| is_code(it) || has_status && it.is_null())
         }
         _ => None,
-    };
+    });
     if let Some(why) = why {
         return undecided(report.algorithm, Unknown::Input(why));
     }
@@ -113,16 +111,10 @@ fn overlapping_fall<'a>(
         Outcome::Unknown(why) => return Err(why),
     };
     let next = last.map_or(0, |call| call.state.1).min(sorted.len() - 2);
-    let (ops, relation, matter): (_, _, fn(&Value) -> bool) =
-        match fall_from(next.saturating_sub(1)) {
-            Some(pair) => ([pair[0].1, pair[1].1], "ended after", is_code),
-            None => {
-                ([sorted[next].1, sorted[next + 1].1], "would have to hold the lock after", |_| {
-                    true
-                })
-            }
-        };
-    if let Some(why) = unclear_release(context, matter) {
+    let fall = fall_from(next.saturating_sub(1));
+    let ops = [0, 1].map(|at| fall.unwrap_or(&sorted[next..])[at].1);
+    let relation = if fall.is_some() { "ended after" } else { "would have to hold the lock after" };
+    if let Some(why) = unclear_release(context, |result| fall.is_none() || is_code(result)) {
         return Err(Unknown::Input(why));
     }
     let text = format!(

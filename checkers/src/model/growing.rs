@@ -27,22 +27,14 @@ impl Model for GrowingSet {
         Vec::new()
     }
 
-    fn step(
-        &self,
-        state: &Vec<u32>,
-        input: &GrowingInput,
-        output: Option<&Option<Vec<u32>>>,
-    ) -> Option<Vec<u32>> {
-        let mut after = state.clone();
+    fn step(&self, set: &Vec<u32>, input: &Self::Input, seen: Option<&Self::Output>) -> Self::Next {
+        let mut after = set.clone();
         if let GrowingInput::Add(element) = input
             && let Err(place) = after.binary_search(element)
         {
             after.insert(place, *element);
         }
-        match output {
-            Some(Some(seen)) => (*seen == after).then_some(after),
-            Some(None) | None => Some(after),
-        }
+        seen.and_then(Option::as_ref).is_none_or(|seen| *seen == after).then_some(after)
     }
 
     fn effect(&self, input: &GrowingInput, _: Option<&Option<Vec<u32>>>) -> Effect {

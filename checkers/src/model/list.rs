@@ -46,22 +46,15 @@ impl<V: Clone + Eq + Hash + Debug + Send + Sync> Model for AppendList<V> {
         Vec::new()
     }
 
-    fn step(
-        &self,
-        state: &Vec<V>,
-        input: &ListInput<V>,
-        output: Option<&ListOutput<V>>,
-    ) -> Option<Vec<V>> {
+    fn step(&self, old: &Vec<V>, input: &Self::Input, output: Option<&Self::Output>) -> Self::Next {
+        use ListInput::{Append, Read, Write};
+        use ListOutput::{Done, Seen};
         match (input, output) {
-            (ListInput::Append(element), Some(ListOutput::Done) | None) => {
-                Some([state, std::slice::from_ref(element)].concat())
-            }
-            (ListInput::Write(list), Some(ListOutput::Done) | None) => Some(list.clone()),
-            (ListInput::Read, Some(ListOutput::Seen(seen))) => {
-                (seen == state).then(|| state.clone())
-            }
-            (ListInput::Read, None) => Some(state.clone()),
-            (ListInput::Read, Some(ListOutput::Done)) | (_, Some(ListOutput::Seen(_))) => None,
+            (Append(item), Some(Done) | None) => Some([old, std::slice::from_ref(item)].concat()),
+            (Write(new), Some(Done) | None) => Some(new.clone()),
+            (Read, Some(Seen(seen))) => (seen == old).then(|| old.clone()),
+            (Read, None) => Some(old.clone()),
+            (Read, Some(Done)) | (_, Some(Seen(_))) => None,
         }
     }
 

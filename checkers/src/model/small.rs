@@ -38,13 +38,8 @@ impl Model for Membership {
         false
     }
 
-    fn step(
-        &self,
-        present: &bool,
-        input: &MembershipInput,
-        output: Option<&MembershipOutput>,
-    ) -> Option<bool> {
-        let possible = match output {
+    fn step(&self, present: &bool, input: &Self::Input, seen: Option<&Self::Output>) -> Self::Next {
+        let possible = match seen {
             Some(MembershipOutput::Present) => *present,
             Some(MembershipOutput::Absent) => !present,
             Some(MembershipOutput::Done) => *input != MembershipInput::Contains,
@@ -99,10 +94,7 @@ impl Model for Counter {
             CounterInput::Add(delta) => state.checked_add(i128::from(*delta))?,
             CounterInput::Read => *state,
         };
-        match output {
-            Some(Some(output)) => (i128::from(*output) == after).then_some(after),
-            Some(None) | None => Some(after),
-        }
+        output.copied().flatten().is_none_or(|sum| i128::from(sum) == after).then_some(after)
     }
 
     fn effect(&self, input: &CounterInput, _: Option<&Option<i64>>) -> Effect {
@@ -160,15 +152,10 @@ impl Model for OwnedLock {
         None
     }
 
-    fn step(
-        &self,
-        holder: &Option<u64>,
-        (client, input): &(u64, MutexInput),
-        _: Option<&()>,
-    ) -> Option<Option<u64>> {
-        match input {
-            MutexInput::Acquire => holder.is_none().then_some(Some(*client)),
-            MutexInput::Release => (*holder == Some(*client)).then_some(None),
+    fn step(&self, holder: &Option<u64>, input: &Self::Input, _: Option<&()>) -> Self::Next {
+        match *input {
+            (client, MutexInput::Acquire) => holder.is_none().then_some(Some(client)),
+            (client, MutexInput::Release) => (*holder == Some(client)).then_some(None),
         }
     }
 }

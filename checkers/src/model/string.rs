@@ -28,13 +28,8 @@ impl Model for AppendString {
         String::new()
     }
 
-    fn step(
-        &self,
-        state: &String,
-        input: &StringInput,
-        output: Option<&Option<String>>,
-    ) -> Option<String> {
-        match (input, output) {
+    fn step(&self, state: &String, input: &StringInput, seen: Option<&Self::Output>) -> Self::Next {
+        match (input, seen) {
             (StringInput::Append(piece), _) => Some(format!("{state}{piece}")),
             (StringInput::Put(text), _) => Some(text.clone()),
             (StringInput::Get, Some(Some(seen))) => (seen == state).then(|| state.clone()),

@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
+const NODE: NodeId = NodeId(1);
+
 /// A running node.
 pub struct Server {
     cluster: Cluster,
@@ -27,14 +29,8 @@ impl Server {
         options: BTreeMap<String, String>,
     ) -> Result<Server> {
         let folder = Scratch::new()?;
-        let deployment = Deployment::new(
-            target.file.clone(),
-            options,
-            &[NodeId(1)],
-            folder.path(),
-            Seed(0),
-            false,
-        )?;
+        let deployment =
+            Deployment::new(target.file.clone(), options, &[NODE], folder.path(), Seed(0), false)?;
         let (exits, _) = mpsc::unbounded_channel();
         // A worker thread starts the node, because the node dies with the thread that started it.
         let launch = deployment.clone();
@@ -45,7 +41,7 @@ impl Server {
 
     /// Returns the URL for clients.
     pub fn url(&self) -> String {
-        self.deployment.client(NodeId(1))
+        self.deployment.client(NODE)
     }
 
     /// Stops the node and deletes its data.

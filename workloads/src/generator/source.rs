@@ -34,17 +34,11 @@ pub struct FromFn<F> {
 /// once for each operation, with the free thread that takes it.
 ///
 /// So the source only notices that it is done when it is asked with a free thread.
-pub fn from_fn<F>(make: F) -> FromFn<F>
-where
-    F: FnMut(&Context<'_>, usize) -> Option<Invocation> + Send,
-{
+pub fn from_fn<F: FnMut(&Context<'_>, usize) -> Option<Invocation> + Send>(make: F) -> FromFn<F> {
     FromFn { make, turn: RoundRobin::default(), done: false }
 }
 
-impl<F> Generator for FromFn<F>
-where
-    F: FnMut(&Context<'_>, usize) -> Option<Invocation> + Send,
-{
+impl<F: FnMut(&Context<'_>, usize) -> Option<Invocation> + Send> Generator for FromFn<F> {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         if self.done {
             return Next::Done;

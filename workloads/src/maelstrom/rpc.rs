@@ -8,6 +8,7 @@ use crate::completion::{failed, ok, uncertain};
 use crate::generator::Invocation;
 use crate::kv;
 use crate::workload::Completion;
+use quorate_checkers::final_phase::{key_text, plain};
 use quorate_checkers::history::EventType;
 use quorate_checkers::protocol::MALFORMED_REPLY;
 use quorate_checkers::value::Value;
@@ -157,11 +158,7 @@ impl Rpc {
             Form::Any(name) => field(name).cloned(),
             Form::List(name) => match field(name)? {
                 Value::Null => Ok(Value::list([])),
-                Value::List(items) => {
-                    let mut items = items.clone();
-                    items.sort_unstable();
-                    Ok(Value::List(items))
-                }
+                list @ Value::List(_) => Ok(plain(list)),
                 _ => Err(format!("a list in `{name}`")),
             },
             Form::Number(name) => integer(name),
@@ -204,9 +201,7 @@ impl Rpc {
         let (name, definite) =
             known.map_or(("unknown-error", false), |(_, name, sure)| (*name, *sure));
         let kind = if definite { EventType::Fail } else { uncertain };
-        let text = reply.get("text").unwrap_or(reply);
-        let text = text.as_str().map_or_else(|| text.to_string(), str::to_owned);
-        failed(invocation, kind, name, text)
+        failed(invocation, kind, name, key_text(reply.get("text").unwrap_or(reply)))
     }
 }
 

@@ -37,13 +37,8 @@ impl Model for ReadPrefixes<'_> {
         (0..self.0.len(), 0)
     }
 
-    fn step(
-        &self,
-        list: &Prefix,
-        input: &Self::Input,
-        output: Option<&Self::Output>,
-    ) -> Self::Next {
-        match (input, output) {
+    fn step(&self, list: &Prefix, input: &Self::Input, seen: Option<&Self::Output>) -> Self::Next {
+        match (input, seen) {
             (ListInput::Append(element), _) => Some(self.append(list.clone(), element)),
             (ListInput::Write(all), _) => {
                 Some(all.iter().fold(self.initial(), |a, b| self.append(a, b)))

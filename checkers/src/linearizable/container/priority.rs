@@ -29,10 +29,8 @@ pub(super) fn order(
         for (got, after, before) in seen.chain([taken]).filter(|(got, ..)| *got != NONE) {
             if present.first_below(after, 1).is_none_or(|free| free >= before) {
                 let greater = present_at(&lifetimes.all[at + 1..], after).unwrap_or(*lifetime);
-                return Some(Contradiction::Outranked(
-                    Lifetime { take: got, ..*lifetime },
-                    greater,
-                ));
+                let outranked = Lifetime { take: got, ..*lifetime };
+                return Some(Contradiction::Outranked(outranked, greater));
             }
         }
         let (from, to) = lifetime.certain();

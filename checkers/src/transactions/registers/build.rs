@@ -58,10 +58,7 @@ impl<'t> ReadsFrom<'t> {
         ReadsFrom {
             table,
             lists: None,
-            sessions: (0..)
-                .zip(&nodes)
-                .flat_map(|(of, nodes)| nodes.clone().map(move |_| of))
-                .collect(),
+            sessions: rows.groups().zip(0..).flat_map(|(rows, of)| vec![of; rows.len()]).collect(),
             by_row: ids().filter_map(|id| nodes[session(id) as usize].next()).collect(),
             rows,
             reads: Grouped::default(),
@@ -173,12 +170,9 @@ impl<'t> ReadsFrom<'t> {
         for (key, reader, op, value) in wrong {
             let (version, own) = ((KeyId(key), value), self.row(reader));
             let writers = with_key(&all, &version);
-            let first = *firsts.entry(version).or_insert_with(|| {
-                writers
-                    .iter()
-                    .map(|it| it.1)
-                    .min_by_key(|it| table.txn(*it).outcome == Outcome::Fail)
-            });
+            let has_failed = |id: &TxnId| table.txn(*id).outcome == Outcome::Fail;
+            let best = || writers.iter().map(|it| it.1).min_by_key(has_failed);
+            let first = *firsts.entry(version).or_insert_with(best);
             let own = writers.binary_search(&(version, own)).ok().map(|_| own);
             self.flaw_source(reader, op as usize, own.or(first));
         }

@@ -119,19 +119,11 @@ pub(super) fn rules(model: Model) -> Option<Interpretations> {
         Model::RepeatableRead => {
             let weak = rule(DATA.or(ITEMS_MISSED), DATA, Scope::Nothing);
             let visibility = DATA.or(MISSED);
-            Some(Interpretations {
-                strong: Rule {
-                    visibility,
-                    anti_dependencies: ITEMS_MISSED,
-                    scope: Scope::Past,
-                    ..weak
-                },
-                weak,
-                doubt: Some(
-                    "repeatable read forbids cycles with anti-dependencies on both single rows and \
-                     predicates",
-                ),
-            })
+            let strong =
+                Rule { visibility, anti_dependencies: ITEMS_MISSED, scope: Scope::Past, ..weak };
+            let doubt = "repeatable read forbids cycles with anti-dependencies on both single rows \
+                         and predicates";
+            Some(Interpretations { strong, weak, doubt: Some(doubt) })
         }
         _ => None,
     }
