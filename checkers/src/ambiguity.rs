@@ -121,9 +121,9 @@ pub fn other_results(history: &History) -> Vec<(History, String)> {
     results.extend(all_deleted.filter_map(deleted).collect::<Vec<_>>());
     results.extend(history.without_confirmations().map(|it| (it, CREATED.to_owned())));
     if let Some(plain) = history.without_rows() {
-        let mut others = other_results(&plain);
         // Without rows, a missing one no longer looks like a refusal.
-        others.extend(results.iter().filter_map(|it| Some((it.0.without_rows()?, it.1.clone()))));
+        let both = results.iter().filter_map(|it| Some((it.0.without_rows()?, it.1.clone())));
+        let others = Vec::from_iter(both.chain(other_results(&plain)));
         results.extend([(plain, ROWS.to_owned())].into_iter().chain(others));
     }
     results

@@ -138,14 +138,16 @@ impl History {
 
     /// Returns the changes that returned no row, if others return their argument in one.
     /// `RETURNING` does so for a change that had no effect.
-    fn missing_rows(&self) -> impl Iterator<Item = (OpView<'_>, &Value)> {
+    fn missing_rows(&self) -> Vec<(OpView<'_>, &Value)> {
         let is_change = |verb| ADDS.contains(&verb) || matches!(verb, "remove" | "write");
         let changes = self.ops().filter(|op| is_change(op.verb()) && !op.input().is_null());
         let rows = changes.filter_map(|op| Some((op, op.output().filter(|it| *it != op.input())?)));
         let (missing, rows): (Vec<_>, Vec<_>) = rows.partition(|(_, it)| it.cell().is_null());
         let own = rows.iter().filter(|(op, it)| it.cell() == op.input().cell());
         let names: BTreeSet<_> = own.map(|(op, _)| op.f()).collect();
-        missing.into_iter().filter(move |(op, _)| names.contains(op.f()))
+        // `null` may also be the usual result of another operation.
+        let is_row = |it: &Value| it.is_empty_collection() && !names.is_empty();
+        Vec::from_iter(missing.into_iter().filter(|(op, it)| names.contains(op.f()) || is_row(it)))
     }
 
     /// Returns the history in which adds and removes return the only items of their rows, unless
@@ -155,10 +157,12 @@ impl History {
             |op: &OpView<'_>| matches!(op.verb(), "remove" | "delete") && !op.input().is_null();
         let changes = self.ops().filter(|op| ADDS.contains(&op.verb()) || removes(op));
         let changes = changes.filter(|op| op.output() != Some(op.input()) && !op.returned_error());
-        let mut rows = changes.filter_map(|op| op.end().zip(op.output()?.as_list())).peekable();
+        let mut rows = changes.filter_map(|op| Some((op, op.output()?.as_list()?))).peekable();
         let mut events = rows.peek().map(|_| self.events().to_vec())?;
-        for (end, row) in rows {
-            let [only] = row else { return None };
+        for (op, row) in rows {
+            // An append may return the old contents of an empty list.
+            let is_row = row.len() == 1 || row.is_empty() && op.verb() != "append";
+            let (end, only) = (op.end()?, is_row.then(|| row.first().unwrap_or(&Value::Null))?);
             // A list may be the only step of a transaction.
             events[end.0 as usize].value = only.as_list().is_none().then(|| only.clone())?;
         }

@@ -1,6 +1,6 @@
 //! Shrinks a history that fails its check.
 
-use super::doubts::{Remaining, UNCAUSED, is_excerpt, reorder};
+use super::doubts::{Remaining, UNCAUSED, has_other_outcome, is_excerpt, reorder};
 use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
 use quorate_checkers::ambiguity::{accesses, change_of_other_keys, misnamed_field};
@@ -24,8 +24,8 @@ struct Whole<'a> {
     request: &'a Request,
     verdict: &'a Verdict,
     stop: &'a (dyn Fn() -> bool + Sync),
-    /// Its [`unclear_statuses`].
-    statuses: &'a BTreeSet<Value>,
+    /// Its changes that were [`maybe_refused`].
+    refused: &'a BTreeSet<i64>,
 }
 
 /// Returns the smallest part found of the history that still fails in the same way, or `None` if
@@ -41,8 +41,7 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     // A part may lack the statuses which show that `null` can be a refusal.
     let open = history.with_refusals_open().filter(|_| !request.starts_empty);
     let history = open.as_ref().map_or(history, |it| &it.0);
-    let statuses = &unclear_statuses(history);
-    let whole = Whole { history, request, verdict, stop: &stop, statuses };
+    let whole = Whole { history, request, verdict, stop: &stop, refused: &maybe_refused(history) };
     if let Some(smallest) = despite_first_reads(whole) {
         return Some(smallest);
     }
@@ -70,11 +69,18 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     Some(smallest)
 }
 
-/// Returns the results of adds that may mean a refusal, without their rows.
-fn unclear_statuses(history: &History) -> BTreeSet<Value> {
+/// Returns the original indices of the changes whose results may mean a refusal.
+fn maybe_refused(history: &History) -> BTreeSet<i64> {
     let plain = history.without_rows();
     let readings = plain.iter().chain([history]).flat_map(History::with_refused_adds);
-    readings.filter_map(|(_, op)| Some(op.output()?.cell().clone())).collect()
+    let readings = Vec::from_iter(readings.map(|it| it.0));
+    let refused = history.ops().filter(|op| readings.iter().any(|it| has_other_outcome(it, op)));
+    refused.map(|op| origin(&op)).collect()
+}
+
+/// Returns the index that an operation has in the first file.
+fn origin(op: &OpView<'_>) -> i64 {
+    op.invoke.original_index().unwrap_or(op.invoke.index.0.into())
 }
 
 /// Checks whether a workload claims no guarantee of its own. All claim that operations succeed.
@@ -168,7 +174,6 @@ fn by_checks(whole: Whole<'_>, initial: &[Identity], declares: bool) -> History 
 /// Checks whether a part has all operations of an anomaly of the whole history.
 fn keeps_an_anomaly(part: &History, Whole { history, verdict, .. }: Whole<'_>) -> bool {
     let kept = origins(part.ops());
-    let origin = |op: &OpView<'_>| op.invoke.original_index().unwrap_or(op.invoke.index.0.into());
     let mut all = verdict.anomalies.iter().map(|it| history.ops_at(&it.ops));
     all.any(|ops| ops.iter().all(|op| kept.contains(&origin(op))))
 }
@@ -195,11 +200,8 @@ fn is_beyond_doubt(part: History, whole: Whole<'_>) -> bool {
         return false;
     }
     // Without the other statuses, a refusal would count as a success.
-    let is_unclear = |op: OpView<'_>| {
-        !ASKS.contains(&op.verb())
-            && op.output().is_some_and(|it| whole.statuses.contains(it.cell()))
-    };
-    if part.ops().any(is_unclear) && unclear_statuses(&part).is_empty() {
+    let kept = &origins(part.ops()) & whole.refused;
+    if !kept.is_empty() && !kept.is_subset(&maybe_refused(&part)) {
         return false;
     }
     let (_, smaller) = check_part(part, whole);

@@ -103,7 +103,12 @@ impl Scope<'_> {
             "data" => Some(here.data.clone()),
             "count" => Some(self.places.len().to_string()),
             "first" => Some(self.places[0].ip.clone()),
-            option => self.options.get(option).cloned(),
+            option => {
+                // Without this option itself, the placeholders in its value cannot form a cycle.
+                let mut options = self.options.clone();
+                let value = options.remove(option)?;
+                Some(Scope { options: &options, ..*self }.render(&value).unwrap_or(value))
+            }
         }
     }
 
