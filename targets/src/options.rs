@@ -62,12 +62,10 @@ impl<'a> Reader<'a> {
         if let Some(problem) = self.problem {
             return Err(problem);
         }
-        let Some(unknown) = self.given.keys().find(|name| !self.known.contains(&name.as_str()))
-        else {
-            return Ok(());
-        };
-        let known = self.known.iter().copied();
-        Err(UnknownName::new("option", unknown, known).to_string())
+        match self.given.keys().find(|name| !self.known.contains(&name.as_str())) {
+            Some(unknown) => Err(UnknownName::new("option", unknown, self.known).to_string()),
+            None => Ok(()),
+        }
     }
 }
 

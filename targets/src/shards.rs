@@ -116,16 +116,14 @@ impl Node for Shards {
 
     fn boot(config: Config, journal: Vec<Record>) -> Result<Shards, String> {
         let mut reader = Reader::new(&config.options);
-        let protocol = reader.choice(
-            "commit",
-            &[
-                ("2pc", Protocol::TwoPhase),
-                ("3pc", Protocol::ThreePhase),
-                ("paxos", Protocol::Paxos),
-                // Only for the error message: the registry starts another kind of node for it.
-                ("spanner", Protocol::TwoPhase),
-            ],
-        );
+        let protocols = [
+            ("2pc", Protocol::TwoPhase),
+            ("3pc", Protocol::ThreePhase),
+            ("paxos", Protocol::Paxos),
+            // Only for the error message: the registry starts another kind of node for it.
+            ("spanner", Protocol::TwoPhase),
+        ];
+        let protocol = reader.choice("commit", &protocols);
         // A transaction in doubt keeps its locks for several sweeps, and a run must outlast them.
         let sweep = Duration::from_millis(reader.number("patience-ms", 200, 1..=2000));
         let snapshot_every = reader.positive("snapshot-every", 500);

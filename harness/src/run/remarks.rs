@@ -71,11 +71,8 @@ fn few_clients(plan: &Plan) -> Option<String> {
 fn rarer_faults(plan: &Plan) -> Option<String> {
     let gap = nemesis::mean_gap(plan.nemesis_interval, plan.time_limit);
     (gap > plan.nemesis_interval && !plan.nemesis.is_empty()).then(|| {
-        format!(
-            "faults of each kind are {:.1} s apart instead of {:.1} s, because the run is very \
-             long",
-            gap.as_secs_f64(),
-            plan.nemesis_interval.as_secs_f64()
-        )
+        let (gap, wanted) = (gap.as_secs_f64(), plan.nemesis_interval.as_secs_f64());
+        let why = "because the run is very long";
+        format!("faults of each kind are {gap:.1} s apart instead of {wanted:.1} s, {why}")
     })
 }

@@ -238,11 +238,10 @@ pub fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
 pub fn open(path: &Path) -> io::Result<fs::File> {
     let flags = nix::fcntl::OFlag::O_NONBLOCK.bits();
     let file = fs::OpenOptions::new().read(true).custom_flags(flags).open(path)?;
-    if file.metadata()?.is_file() {
-        Ok(file)
-    } else {
-        Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file"))
+    if !file.metadata()?.is_file() {
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file"));
     }
+    Ok(file)
 }
 
 /// Reads a file of a run, such as the plan, but not its history.

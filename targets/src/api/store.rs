@@ -248,10 +248,8 @@ mod tests {
             write_quorum: None,
         };
         let text = serde_json::to_string(&request).unwrap();
-        assert!(
-            text.contains(r#""set":"or-set""#) && text.contains(r#""read-quorum":1"#),
-            "{text}"
-        );
+        assert!(text.contains(r#""set":"or-set""#), "{text}");
+        assert!(text.contains(r#""read-quorum":1"#), "{text}");
         assert_eq!(serde_json::from_str::<Request>(&text).unwrap(), request);
     }
 }

@@ -98,8 +98,7 @@ impl Eventual {
 mod tests {
     use super::super::{Cell, Kind, clock::Stamp, lww::Lww, token::Token};
     use super::*;
-    use crate::node::Context;
-    use crate::node::{Config, Node, Time};
+    use crate::node::{Context, Node, Time};
     use crate::seed::Seed;
 
     #[test]
@@ -108,12 +107,11 @@ mod tests {
         // Each node stores all keys, and is the first home of about a third.
         let keys = (0..10 * CHECKS_MAX).map(|n| Key { kind: Kind::Register, name: n.to_string() });
         let journal = keys.map(|key| Record::Put { key, cell: Cell::Lww(deleted.clone()) });
-        let (id, members) = (NodeId(1), (1..=3).map(NodeId).collect());
-        let config = Config { id, members, bugs: Vec::new(), options: [].into() };
+        let config = crate::sim::Setup::new(3).nodes.remove(0);
         let mut node = Eventual::boot(config, journal.collect()).unwrap();
         let rng = &mut Seed(0).stream("test");
         Context::run(Time(u64::MAX), rng, &mut Vec::new(), |cx| node.on_sweep(cx));
         assert_eq!(node.collecting.len(), CHECKS_MAX);
-        assert!(node.collecting.keys().all(|key| node.homes(key)[0] == id));
+        assert!(node.collecting.keys().all(|key| node.homes(key)[0] == NodeId(1)));
     }
 }

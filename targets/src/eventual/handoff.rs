@@ -34,12 +34,9 @@ impl Eventual {
             self.sent_hints.pop_first();
         }
         let alive = self.hints.iter().filter(|(home, _)| self.detector.is_alive(**home));
-        let hints: Vec<_> = alive
-            .flat_map(|(home, hints)| hints.iter().map(|(key, cell)| (*home, key, cell)))
-            .take(batch)
-            .map(|(home, key, cell)| (home, key.clone(), cell.clone()))
-            .collect();
-        for (home, key, cell) in hints {
+        let hints = alive.flat_map(|(home, hints)| hints.iter().map(|hint| (*home, hint)));
+        let hints = hints.map(|(home, (key, cell))| (home, key.clone(), cell.clone()));
+        for (home, key, cell) in hints.take(batch).collect::<Vec<_>>() {
             let id = self.next_id();
             let hint = SentHint { home, key: key.clone(), digest: cell.digest() };
             self.sent_hints.insert(id, hint);

@@ -64,18 +64,17 @@ impl Options {
         let replicas = reader.number("replicas", 3.min(members as u64), 1..=members as u64);
         let nanos = |ms: u64| ms.saturating_mul(1_000_000);
         let quorum = 2.min(replicas);
-        let mut ms = |name, default| Duration::from_millis(reader.positive(name, default));
-        let patience = ms("patience-ms", 150);
-        let sweep = ms("sweep-ms", 1000);
+        let mut ms = |name, usual, max| Duration::from_millis(reader.number(name, usual, 1..=max));
+        let patience = ms("patience-ms", 150, NUMBER_MAX);
+        let sweep = ms("sweep-ms", 1000, NUMBER_MAX);
         // A replica that missed an update may get it in no other way before a run ends.
-        let anti_entropy =
-            Duration::from_millis(reader.number("anti-entropy-ms", 1000, 1..=10_000));
+        let anti_entropy = ms("anti-entropy-ms", 1000, 10_000);
         // A node with too many open operations refuses all others until these have timed out.
-        let timeout = Duration::from_millis(reader.number("timeout-ms", 500, 1..=10_000));
+        let timeout = ms("timeout-ms", 500, 10_000);
         // An update that is only in a hint when the final phase of a run ends would count as lost.
-        let handoff = Duration::from_millis(reader.number("handoff-ms", 500, 1..=10_000));
+        let handoff = ms("handoff-ms", 500, 10_000);
         // A hint waits while its home is suspected, which can last for several rounds of gossip.
-        let gossip = Duration::from_millis(reader.number("gossip-ms", 100, 1..=1000));
+        let gossip = ms("gossip-ms", 100, 1000);
         let resolutions = [
             ("crdt", Resolve::Crdt),
             ("vector-clock", Resolve::VectorClock),

@@ -21,11 +21,8 @@ pub(super) fn exit_with_parent(parent: u32) -> Result<(), HostError> {
         std::process::exit(1);
     });
     // Checked after the setup, so that no death in between is missed.
-    if std::os::unix::process::parent_id() == parent {
-        Ok(())
-    } else {
-        Err(HostError::Orphan { parent })
-    }
+    let is_orphan = std::os::unix::process::parent_id() != parent;
+    if is_orphan { Err(HostError::Orphan { parent }) } else { Ok(()) }
 }
 
 /// Waits for SIGTERM or SIGINT.

@@ -171,24 +171,16 @@ mod tests {
         let step = MicroOp(Kind::Append, "x".into(), json!(3));
         let txn = TxnId { boot: 1, number: 2 };
         let session = Some(Session { client: 4, seq: 5 });
-        let requests = [
-            (
-                json!({"op": "read", "key": "x"}),
-                Request::Kv(kv::Request { op: kv::Op::Read { key: "x".into() }, session: None }),
-            ),
-            (
-                json!({"op": "step", "txn": {"boot": 1, "number": 2}, "number": 1,
-                       "step": ["append", "x", 3]}),
-                Request::Txn(txn::Request {
-                    op: Op::Step { txn, number: 1, step: step.clone() },
-                    session: None,
-                }),
-            ),
-        ];
-        for (text, request) in requests {
+        let check = |text: Value, request: Request| {
             assert_eq!(serde_json::to_value(&request).unwrap(), text);
             assert_eq!(serde_json::from_value::<Request>(text).unwrap(), request);
-        }
+        };
+        let read = kv::Request { op: kv::Op::Read { key: "x".into() }, session: None };
+        check(json!({"op": "read", "key": "x"}), Request::Kv(read));
+        let text = json!({"op": "step", "txn": {"boot": 1, "number": 2}, "number": 1,
+                          "step": ["append", "x", 3]});
+        let op = Op::Step { txn, number: 1, step: step.clone() };
+        check(text, Request::Txn(txn::Request { op, session: None }));
         let writes = vec![Write::Set("x".into(), json!(1)), Write::Append("y".into(), json!(2))];
         let unchanged = BTreeMap::from([("x".to_owned(), Index(7))]);
         let commit = Work::Commit { unchanged, unchanged_below: BTreeMap::new(), writes };

@@ -8,7 +8,7 @@
 //! node learned of them do not count. The module also counts how often interesting states were
 //! reached.
 
-use super::ledger::Entry;
+use super::ledger::{Account, Entry};
 use super::message::{Message, Record};
 use super::stage::{Outcome, Step};
 use super::{Orders, SagaOrders};
@@ -151,12 +151,9 @@ impl Invariants {
             self.counters.hit("a charge was refunded");
         }
         let SagaOrders::Service(service) = node else { return Ok(()) };
-        let left = service.ledger().account(account);
-        if left.amount < 0 || left.held < 0 || left.held > left.amount {
-            let detail = format!(
-                "the amount of {account} is {}, of which {} are held",
-                left.amount, left.held
-            );
+        let Account { amount, held, .. } = service.ledger().account(account);
+        if amount < 0 || held < 0 || held > amount {
+            let detail = format!("the amount of {account} is {amount}, of which {held} are held");
             return Err(("never below zero", detail));
         }
         Ok(())

@@ -167,7 +167,7 @@ impl Node for Spanner {
             shards.push(Shard { replica, closed, last_prepare, ended, had_lease, served });
         }
         Ok(Spanner {
-            clock: Clock::new(&config, rules.uncertainty, rules.skew, rules.unsynced),
+            clock: Clock::new(&config, &rules),
             number: shards[0].replica.boots() << 32,
             config,
             rules,

@@ -198,13 +198,10 @@ mod tests {
 
     #[test]
     fn lines_are_stable() {
-        let lines = trace(Detail::Payloads, 9).to_string();
-        assert_eq!(
-            lines,
-            "0.000000001 boot    n1      #0\n\
-             0.000000002 send    n1>n2   #7 \"hello\"\n\
-             1.500000000 deliver n2<n1   #7 \"hello\"\n"
-        );
+        let expected = "0.000000001 boot    n1      #0\n\
+                        0.000000002 send    n1>n2   #7 \"hello\"\n\
+                        1.500000000 deliver n2<n1   #7 \"hello\"\n";
+        assert_eq!(trace(Detail::Payloads, 9).to_string(), expected);
     }
 
     #[test]

@@ -172,7 +172,8 @@ mod tests {
         let ip = |number| format!("127.9.0.{number}");
         let place = |number| Place { number, ip: ip(number), data: format!("/tmp/q/n{number}") };
         let places: Vec<Place> = (1..=3).map(place).collect();
-        let options = [("sync", "on"), ("fs-type", "x")];
+        let options =
+            [("sync", "on"), ("fs-type", "x"), ("dir", "{data}/{sync}"), ("own", "{own}")];
         let options = options.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
         let scope = Scope { places: &places, at: 1, options: &options };
         scope.render(template).map_err(|error| error.to_string())
@@ -183,6 +184,7 @@ mod tests {
         for (template, expected) in [
             ("{node} {number} {ip} {data}", "n2 2 127.9.0.2 /tmp/q/n2"),
             ("{count} from {first}, {sync}{fs-type}", "3 from 127.9.0.1, onx"),
+            ("{dir} {own}", "/tmp/q/n2/on {own}"),
             ("{peers:{ip}:4000}", "127.9.0.1:4000,127.9.0.3:4000"),
             (
                 "{all:{node}=http://{ip}:1}",

@@ -4,7 +4,7 @@
 //! error is below ε, but it can notice a large one. As in `CockroachDB`, it keeps asking its peers
 //! for their time, and uses its clock only while a majority has recently confirmed it.
 
-use super::SWEEP;
+use super::{Rules, SWEEP};
 use crate::bugs::Bug;
 use crate::node::{Config, NodeId, Time};
 use std::collections::BTreeMap;
@@ -66,12 +66,8 @@ pub(super) struct Clock {
 
 impl Clock {
     /// Creates the clock of a node. That of n1 is fast, of n2 slow, of n3 exact, and so on.
-    pub(super) fn new(
-        config: &Config,
-        uncertainty: Timestamp,
-        skew: Timestamp,
-        unsynced: Duration,
-    ) -> Clock {
+    pub(super) fn new(config: &Config, rules: &Rules) -> Clock {
+        let Rules { uncertainty, skew, unsynced, .. } = *rules;
         Clock {
             config: config.clone(),
             uncertainty,
