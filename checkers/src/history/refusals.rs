@@ -138,16 +138,14 @@ impl History {
 
     /// Returns the changes that returned no row, if others return their argument in one.
     /// `RETURNING` does so for a change that had no effect.
-    fn missing_rows(&self) -> Vec<(OpView<'_>, &Value)> {
+    fn missing_rows(&self) -> impl Iterator<Item = (OpView<'_>, &Value)> {
         let is_change = |verb| ADDS.contains(&verb) || matches!(verb, "remove" | "write");
         let changes = self.ops().filter(|op| is_change(op.verb()) && !op.input().is_null());
         let rows = changes.filter_map(|op| Some((op, op.output().filter(|it| *it != op.input())?)));
         let (missing, rows): (Vec<_>, Vec<_>) = rows.partition(|(_, it)| it.cell().is_null());
         let own = rows.iter().filter(|(op, it)| it.cell() == op.input().cell());
         let names: BTreeSet<_> = own.map(|(op, _)| op.f()).collect();
-        // `null` may also be the usual result of another operation.
-        let is_row = |it: &Value| it.is_empty_collection() && !names.is_empty();
-        Vec::from_iter(missing.into_iter().filter(|(op, it)| names.contains(op.f()) || is_row(it)))
+        missing.into_iter().filter(move |(op, _)| names.contains(op.f()))
     }
 
     /// Returns the history in which adds and removes return the only items of their rows, unless

@@ -73,7 +73,8 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
 fn maybe_refused(history: &History) -> BTreeSet<i64> {
     let plain = history.without_rows();
     let readings = plain.iter().chain([history]).flat_map(History::with_refused_adds);
-    let readings = Vec::from_iter(readings.map(|it| it.0));
+    let open = plain.as_ref().and_then(History::with_refusals_open);
+    let readings = Vec::from_iter(readings.chain(open).map(|it| it.0));
     let refused = history.ops().filter(|op| readings.iter().any(|it| has_other_outcome(it, op)));
     refused.map(|op| origin(&op)).collect()
 }

@@ -68,7 +68,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     ensure!(schemes::is_sql(&scheme), not_sql(&target.argument));
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let mut table = runtime.block_on(async {
-        let options = target.file.with_options(&options).map_err(usage_error_from)?;
+        let options = target.file.with_options(&options).map_err(usage_error)?;
         if !target.file.starts_nodes() {
             return measure(args, &secret::hide(&target.file.client_with(&options)), None).await;
         }

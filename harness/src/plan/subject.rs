@@ -41,7 +41,7 @@ impl Subject {
                     secret::require(&format!("the hidden value of {name}"), value)
                         .map_err(usage_error)?;
                 }
-                let options = file.with_options(&options).map_err(usage_error_from)?;
+                let options = file.with_options(&options).map_err(usage_error)?;
                 Ok(Subject::External(Box::new(file), options))
             }
             (SubjectKind::Maelstrom(nodes), None) => {

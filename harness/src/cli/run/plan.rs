@@ -175,7 +175,7 @@ fn external(
     }
     let mut file = file.clone();
     file.nodes = nodes; // Only the nodes of this run weaken the promises.
-    let options = file.with_options(&target_options).map_err(usage_error_from)?;
+    let options = file.with_options(&target_options).map_err(usage_error)?;
     let promises = file.workloads(&options);
     let mut listed = workloads::WORKLOADS.iter().map(|entry| entry.name);
     let first = listed.find(|name| promises.contains_key(*name));

@@ -306,23 +306,35 @@ impl TargetFile {
     }
 
     /// Returns the file's options with the given values instead of their defaults. Rejects
-    /// unknown options, values that an option does not list, and unknown isolation levels.
-    pub fn with_options(&self, given: &Texts) -> Result<Texts, UnknownName> {
+    /// unknown options, values that an option does not list or with a placeholder, and unknown
+    /// isolation levels.
+    pub fn with_options(&self, given: &Texts) -> Result<Texts, String> {
         if let Some(unknown) = given.keys().find(|name| !self.options.contains_key(*name)) {
             let known = self.options.keys().map(String::as_str);
-            return Err(UnknownName::new("option", unknown, known).owned_by("this target"));
+            return Err(UnknownName::new("option", unknown, known)
+                .owned_by("this target")
+                .to_string());
         }
         for (name, value) in given {
             if let Some(known) = self.choices.get(name).filter(|known| !known.contains(value)) {
                 let unknown = UnknownName::new("value", value, known.iter().map(String::as_str));
-                return Err(unknown.owned_by(&format!("the option `{name}`")));
+                return Err(unknown.owned_by(&format!("the option `{name}`")).to_string());
             }
         }
         let mut options = self.options.clone();
         options.extend(given.clone());
+        let words = template::PLACEHOLDERS.into_iter().chain(options.keys().map(String::as_str));
+        for word in words.map(|it| format!("{{{it}}}")) {
+            let has_word = |value: &String| value.replace("${", "").contains(&word);
+            if let Some((name, _)) = options.iter().find(|it| has_word(it.1)) {
+                return Err(format!(
+                    "the option `{name}` contains {word}; write that in the command"
+                ));
+            }
+        }
         if self.client_url().is_some_and(|(scheme, _)| schemes::is_sql(&scheme)) {
             for query in self.client_queries(&options) {
-                sql::level(&query)?;
+                sql::level(&query).map_err(|it| it.to_string())?;
             }
         }
         Ok(options)

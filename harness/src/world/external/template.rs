@@ -103,12 +103,7 @@ impl Scope<'_> {
             "data" => Some(here.data.clone()),
             "count" => Some(self.places.len().to_string()),
             "first" => Some(self.places[0].ip.clone()),
-            option => {
-                // Without this option itself, the placeholders in its value cannot form a cycle.
-                let mut options = self.options.clone();
-                let value = options.remove(option)?;
-                Some(Scope { options: &options, ..*self }.render(&value).unwrap_or(value))
-            }
+            option => self.options.get(option).cloned(),
         }
     }
 
@@ -172,8 +167,7 @@ mod tests {
         let ip = |number| format!("127.9.0.{number}");
         let place = |number| Place { number, ip: ip(number), data: format!("/tmp/q/n{number}") };
         let places: Vec<Place> = (1..=3).map(place).collect();
-        let options =
-            [("sync", "on"), ("fs-type", "x"), ("dir", "{data}/{sync}"), ("own", "{own}")];
+        let options = [("sync", "on"), ("fs-type", "x")];
         let options = options.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
         let scope = Scope { places: &places, at: 1, options: &options };
         scope.render(template).map_err(|error| error.to_string())
@@ -184,7 +178,6 @@ mod tests {
         for (template, expected) in [
             ("{node} {number} {ip} {data}", "n2 2 127.9.0.2 /tmp/q/n2"),
             ("{count} from {first}, {sync}{fs-type}", "3 from 127.9.0.1, onx"),
-            ("{dir} {own}", "/tmp/q/n2/on {own}"),
             ("{peers:{ip}:4000}", "127.9.0.1:4000,127.9.0.3:4000"),
             (
                 "{all:{node}=http://{ip}:1}",

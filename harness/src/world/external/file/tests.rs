@@ -72,7 +72,9 @@ fn options_have_defaults_and_can_be_overridden() {
     assert_eq!(file.with_options(&given).unwrap()["sync"], "off");
     assert_eq!(file.with_options(&given).unwrap()["n-max"], "100");
     let unknown = [("snyc".to_owned(), "off".to_owned())].into();
-    assert!(file.with_options(&unknown).unwrap_err().to_string().contains("`sync`"));
+    assert!(file.with_options(&unknown).unwrap_err().contains("`sync`"));
+    let nested = [("sync".to_owned(), "{data}/x".to_owned())].into();
+    assert!(file.with_options(&nested).unwrap_err().contains("contains {data}"));
 }
 
 #[test]
