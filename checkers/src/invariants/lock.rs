@@ -287,9 +287,8 @@ fn sections<'a>(
         {
             strays.push(op);
         }
-        if op.outcome == EventType::Info {
-            crashed.insert(op.process());
-        }
+        crashed.extend((op.outcome == EventType::Info).then(|| op.process()));
+        let fits = |it| open.get(&it).is_some_and(|it| it.acquire.input() == op.input());
         match op.f().as_str() {
             "acquire" => {
                 tried.insert(own);
@@ -304,6 +303,8 @@ fn sections<'a>(
                 }
             }
             "write" => {
+                // The successor of a later attempt does not continue an abandoned hold.
+                let hold = hold.filter(|it| *it == own || fits(*it));
                 if let Some(section) = hold.and_then(|hold| open.get_mut(&hold)) {
                     // A reading moves a write to another process if its result may be a refusal.
                     let is_refused =
@@ -314,7 +315,6 @@ fn sections<'a>(
             }
             "release" => {
                 // The cleanup after another attempt does not end an abandoned hold.
-                let fits = |it| open.get(&it).is_some_and(|it| it.acquire.input() == op.input());
                 let hold = hold.filter(|it| of_value() != Some(it.1) || fits(*it));
                 if let Some(section) = hold.and_then(|hold| open.remove(&hold)) {
                     done.entry(lock).or_default().push(Section { last: Some(op), ..section });

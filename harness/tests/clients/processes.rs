@@ -483,7 +483,7 @@ fn an_option_with_a_list_has_only_these_values_even_in_containers() {
     let with = |value: &str| file.with_options(&[("reads".to_owned(), value.to_owned())].into());
     assert_eq!(file.options["reads"], "plain");
     assert_eq!(with("write").unwrap()["reads"], "write");
-    let error = with("writes").unwrap_err().to_string();
+    let error = with("writes").unwrap_err();
     assert!(error.contains("`reads` has no value `writes`; did you mean `write`?"), "{error}");
     for (list, is_valid) in [("[1, true, 'a']", true), ("[]", false), ("[1, [2]]", false)] {
         let text = format!("client = 'c'\noptions.mode = {list}");

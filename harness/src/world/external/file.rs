@@ -324,8 +324,10 @@ impl TargetFile {
         let mut options = self.options.clone();
         options.extend(given.clone());
         let words = template::PLACEHOLDERS.into_iter().chain(options.keys().map(String::as_str));
-        for word in words.map(|it| format!("{{{it}}}")) {
-            let has_word = |value: &String| value.replace("${", "").contains(&word);
+        let repeated = template::REPEATED.map(|it| format!("{{{it}:"));
+        for word in words.map(|it| format!("{{{it}}}")).chain(repeated) {
+            let has_word =
+                |value: &String| value.replace("${", "").replace("%{", "").contains(&word);
             if let Some((name, _)) = options.iter().find(|it| has_word(it.1)) {
                 return Err(format!(
                     "the option `{name}` contains {word}; write that in the command"
