@@ -329,9 +329,8 @@ impl TargetFile {
             let has_word =
                 |value: &String| value.replace("${", "").replace("%{", "").contains(&word);
             if let Some((name, _)) = options.iter().find(|it| has_word(it.1)) {
-                return Err(format!(
-                    "the option `{name}` contains {word}; write that in the command"
-                ));
+                let (word, fix) = (word.replace(':', ":…}"), "use placeholders only in commands");
+                return Err(format!("the option `{name}` contains {word}; {fix}"));
             }
         }
         if self.client_url().is_some_and(|(scheme, _)| schemes::is_sql(&scheme)) {

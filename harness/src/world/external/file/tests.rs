@@ -73,8 +73,10 @@ fn options_have_defaults_and_can_be_overridden() {
     assert_eq!(file.with_options(&given).unwrap()["n-max"], "100");
     let unknown = [("snyc".to_owned(), "off".to_owned())].into();
     assert!(file.with_options(&unknown).unwrap_err().contains("`sync`"));
-    let nested = [("sync".to_owned(), "{data}/x".to_owned())].into();
-    assert!(file.with_options(&nested).unwrap_err().contains("contains {data}"));
+    let with = |value: &str| file.with_options(&[("sync".to_owned(), value.to_owned())].into());
+    assert!(with("{data}/x").unwrap_err().contains("contains {data}"));
+    assert!(with("{all:x}").unwrap_err().contains("contains {all:…};"));
+    assert_eq!(with("${ip} %{ip}").unwrap()["sync"], "${ip} %{ip}");
 }
 
 #[test]
